@@ -142,7 +142,6 @@ func (c *Connector) buildStarter() {
 	c.loopCheck = lineage.NewChecker(lineage.CheckerConfig{
 		Interval: c.cfg.LoopInterval,
 		Wait:     c.cfg.LoopWait,
-		Drop:     c.cfg.DropLoops,
 	}, lineage.CheckerDeps{
 		Watch:        c.loops,
 		Store:        c.deps.Store,
@@ -167,7 +166,6 @@ func (c *Connector) buildStarter() {
 		mirror:   c.mirror,
 		producer: c.producer,
 		topics:   c.topics,
-		loops:    c.loops,
 		waits:    c.waits,
 		events:   c.deps.Events,
 	}
@@ -249,7 +247,6 @@ func (c *Connector) buildExported() {
 	}
 	c.Translator = &Translator{
 		readCommitted: c.cfg.readCommitted(),
-		dropLoops:     c.cfg.DropLoops,
 		table:         c.table,
 		status:        c.Status,
 		source:        c.deps.Source,

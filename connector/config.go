@@ -70,8 +70,8 @@ type Config struct {
 	// Selection has the patterns that select source topics. They are published in the lineage records for replication loop
 	// detection. Selection is empty if topics are added by name.
 	Selection lineage.Selection
-	// DropLoops skips source batches that came from this route's target cluster through another route. If DropLoops is
-	// false, a topic that forms a replication loop is rejected.
+	// DropLoops adds a provenance header to each record, and drops the records that have been in the target topic before
+	// (see handler.Provenance). If DropLoops is false, a topic that two routes copy in opposite directions is rejected.
 	DropLoops bool
 	// LoopInterval is how often the lineage records on both clusters are read, and the target topics are checked for
 	// changes.

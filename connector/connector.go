@@ -220,7 +220,6 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 		every(min(timers.PollInterval, c.cfg.TransactionStallTimeout), c.poller.checkTransactions)
 	}
 	monitors.Go(func() { c.loopCheck.Run(ctx) })
-	monitors.Go(func() { c.loops.RunLookups(ctx) })
 	return &monitors
 }
 

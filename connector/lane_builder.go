@@ -8,7 +8,6 @@ import (
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -26,7 +25,6 @@ type laneBuilder struct {
 	mirror   *mirror.Mirror
 	producer *producer.Producer
 	topics   *topics.Manager
-	loops    *lineage.Watch
 	waits    *purgatory.Purgatory[string]
 	events   *events.Log
 }
@@ -49,8 +47,8 @@ func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, part *part
 	if pair.NoZstd {
 		plan.Codecs = plan.Codecs.WithoutZstd()
 	}
-	if filter := b.loops.Filter(part.source.Topic); filter != nil { // a nil pointer would be a non-nil interface
-		plan.LoopFilter = filter
+	if pair.Provenance != nil {
+		plan.Returned = pair.Provenance.Returned
 	}
 
 	if restart := part.resume.Restart; restart != nil {

@@ -1,11 +1,12 @@
 package connector_test
 
 import (
-	"strings"
+	"bytes"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -13,8 +14,12 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -71,14 +76,15 @@ func startDropping(t *testing.T, from, to *kfake.Cluster) *connector.Connector {
 	t.Helper()
 	store := openDir(t, t.TempDir())
 	c, _, _ := startAs(t, from.ListenAddrs(), to.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
-		cfg.DropLoops, cfg.LoopInterval, hc.Rename = true, time.Hour, "{topic}" // disables the periodic loop check, so new producer IDs are only looked up on demand
+		cfg.DropLoops = true
+		hc.Rename = "{topic}"
 	})
 	return c
 }
 
-// Two routes copy one topic in opposite directions. Each record is copied once, and dropped batches do not count as
+// Two routes copy one topic in opposite directions. Each record is copied once, and dropped records do not count as
 // lag.
-func TestTwoWayRoutesDropMirroredBatches(t *testing.T) {
+func TestTwoWayRoutesDropReturnedRecords(t *testing.T) {
 	t.Parallel()
 	a, b := fakeCluster(t, "a", "both"), fakeCluster(t, "b", "both")
 	for _, k := range []*kfake.Cluster{a, b} {
@@ -106,9 +112,13 @@ func TestTwoWayRoutesDropMirroredBatches(t *testing.T) {
 	holds()
 	require.Empty(t, forward.Status.Excluded())
 	require.Empty(t, back.Status.Excluded())
-	testkit.AwaitTrue(t, func() bool { // the last mirrored batch may not have been fetched yet
+	testkit.AwaitTrue(t, func() bool { // the last returned record may not have been fetched yet
 		return int64(forward.Shown()[0].Acked) == sum
-	}, "dropped batches must advance the acknowledged offset")
+	}, "dropped records must advance the acknowledged offset")
+
+	translated, err := forward.Translator.Translate(t.Context(), parts("both", 1)[0], 1)
+	require.NoError(t, err)
+	require.EqualValues(t, 4, translated.TargetOffset, "three records of the target precede the copies: %s", translated.Reason)
 }
 
 // writeTo writes records to a cluster, each with a new producer.
@@ -119,39 +129,76 @@ func writeTo(t *testing.T, k *kfake.Cluster, records int) {
 	}
 }
 
-// If a batch's producer ID is not listed in a lineage record, the reverse route would copy the batch back to its origin.
-// The worker must therefore send nothing until it has written the lineage record, and the status must show the reason for
-// the wait.
-func TestNothingIsSentBeforeProducerIDIsInLineageRecord(t *testing.T) {
+// Three clusters with one cluster ID are connected by two pairs of routes. Each cluster gets each record once.
+func TestChainOfTwoWayRoutesBetweenClustersWithOneID(t *testing.T) {
 	t.Parallel()
-	a, b := fakeCluster(t, "a", "both"), fakeCluster(t, "b", "both")
-	writeTo(t, a, 3)
-	var denied atomic.Bool
-	denied.Store(true)
-	b.ControlKey(int16(kmsg.OffsetCommit), func(req kmsg.Request) (kmsg.Response, error, bool) {
+	var sites []*kfake.Cluster
+	for range 3 {
+		site := fakeCluster(t, "same", "both")
+		writeTo(t, site, 2)
+		sites = append(sites, site)
+	}
+	var routes []*connector.Connector
+	for _, end := range []*kfake.Cluster{sites[0], sites[2]} {
+		routes = append(routes, startDropping(t, end, sites[1]), startDropping(t, sites[1], end))
+	}
+	for _, c := range routes {
+		c.Assignment.Add(parts("both", 1)...)
+	}
+
+	for _, site := range sites {
+		testkit.AwaitTrue(t, func() bool { return site.PartitionInfo("both", 0).HighWatermark >= 6 })
+	}
+	for _, c := range routes {
+		awaitCopied(t, c, parts("both", 1)...)
+	}
+	for _, site := range sites {
+		require.EqualValues(t, 6, site.PartitionInfo("both", 0).HighWatermark)
+	}
+}
+
+// A dead letter has the provenance header, so the opposite route does not copy it back after a replay.
+func TestReplayedDeadLetterIsNotCopiedBack(t *testing.T) {
+	t.Parallel()
+	a := fakeCluster(t, "a", "both")
+	b := fakeCluster(t, "b", "both", "dead")
+	writeTo(t, a, 1)
+	var rejects atomic.Bool
+	rejects.Store(true)
+	b.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
-		if !denied.Load() {
+		r := req.(*kmsg.ProduceRequest)
+		sent := r.Topics[0]
+		isDeadLetter := bytes.Contains(sent.Partitions[0].Records, []byte("causeway.reason"))
+		if isDeadLetter || !rejects.Load() {
 			return nil, nil, false
 		}
-		r := req.(*kmsg.OffsetCommitRequest)
-		resp := r.ResponseKind().(*kmsg.OffsetCommitResponse)
-		for _, rt := range r.Topics {
-			topic := kmsg.NewOffsetCommitResponseTopic()
-			topic.Topic, topic.TopicID = rt.Topic, rt.TopicID
-			for _, rp := range rt.Partitions {
-				part := kmsg.NewOffsetCommitResponseTopicPartition()
-				part.Partition, part.ErrorCode = rp.Partition, kerr.GroupAuthorizationFailed.Code
-				topic.Partitions = append(topic.Partitions, part)
-			}
-			resp.Topics = append(resp.Topics, topic)
+		part := kmsg.NewProduceResponseTopicPartition()
+		part.ErrorCode = kerr.InvalidRecord.Code
+		resp := r.ResponseKind().(*kmsg.ProduceResponse)
+		resp.Topics = []kmsg.ProduceResponseTopic{
+			{Topic: sent.Topic, TopicID: sent.TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{part}},
 		}
 		return resp, nil, true
 	})
-	forward := startDropping(t, a, b)
+	forward, _, _ := startSameName(t, a, b, t.TempDir(), func(cfg *connector.Config) {
+		cfg.DropLoops = true
+		cfg.DeadLetter = "dead"
+		cfg.On.Refused = mirror.DeadLetter
+		cfg.TargetCodecs = mirror.Codecs{batch.None} // the broker above searches the bytes of the records
+	})
 	forward.Assignment.Add(parts("both", 1)...)
-	testkit.AwaitTrue(t, func() bool { return strings.Contains(forward.Shown()[0].Reason, "group __causeway.*") })
-	require.Zero(t, b.PartitionInfo("both", 0).HighWatermark)
-	denied.Store(false)
-	awaitCopied(t, forward, parts("both", 1)...)
-	require.EqualValues(t, 3, b.PartitionInfo("both", 0).HighWatermark)
+	testkit.AwaitTrue(t, func() bool { return b.PartitionInfo("dead", 0).HighWatermark == 1 })
+
+	rejects.Store(false)
+	target := newClients(t, cluster.RoleTarget, cluster.Config{Name: "b", Bootstrap: b.ListenAddrs()}, hclog.NewNullLogger())
+	result, err := deadletter.NewQueue("forward", target.Control, target.Groups).Replay(t.Context(), "both", "dead")
+	require.NoError(t, err)
+	require.EqualValues(t, 1, result.Replayed)
+
+	back := startDropping(t, b, a)
+	back.Assignment.Add(parts("both", 1)...)
+	awaitCopied(t, back, parts("both", 1)...)
+	require.EqualValues(t, 1, b.PartitionInfo("both", 0).HighWatermark)
+	require.EqualValues(t, 1, a.PartitionInfo("both", 0).HighWatermark)
 }

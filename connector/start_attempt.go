@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
@@ -199,11 +200,29 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	if err != nil {
 		return err
 	}
+	if a.starter.dropLoops {
+		a.addProvenance(ends)
+	}
 	if err = a.claimTopics(ctx); err != nil {
 		return err
 	}
 	a.checkUnwritten(ctx)
 	return nil
+}
+
+// addProvenance applies `loops: drop` to the records of each topic. It needs the IDs of the target topics.
+func (a *startAttempt) addProvenance(ends lineage.Identity) {
+	for name, t := range a.topics {
+		source := handler.Location{ClusterID: ends.Source, Topic: name, TopicID: t.Source.ID}
+		target := handler.Location{ClusterID: ends.Target, Topic: t.Mapping.Target, TopicID: t.Target.ID}
+		provenance, err := handler.NewProvenance(source, target)
+		if err != nil {
+			a.exclude(name, status.ConfigurationInvalid.Halt(err))
+			continue
+		}
+		t.Provenance = provenance
+		t.Mapping.Records = provenance.Wrap(t.Mapping.Records)
+	}
 }
 
 // provision creates and grows the target topics, and reports whether the target's metadata has changed.

@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -157,17 +156,7 @@ func (s *starter) startTopic(ctx context.Context, topic *topicStart) error {
 		return err
 	}
 
-	for _, at := range result.Checkpoints {
-		if at.ProducerID < 0 && s.dropLoops {
-			return status.ConfigurationInvalid.Haltf(
-				"the setting \"loops: drop\" needs a producer ID: %s is written without a producer ID, "+
-					"so other routes cannot recognize its records", at.Partition)
-		}
-	}
-
-	if err := s.loopCheck.Announce(ctx, topic.Mapping.Source, result.ProducerIDs, result.NewProducerID); err != nil {
-		return err
-	}
+	s.loopCheck.AddProducers(topic.Mapping.Source, result.ProducerIDs, result.NewProducerID)
 	if codec := topic.Configs["compression.type"]; codec != "" && codec != "producer" && len(topic.parts) > 0 {
 		s.log.Warn("target topic sets compression.type; the broker recompresses batches that use another codec",
 			"topic", topic.Mapping.Target, "compression_type", codec)

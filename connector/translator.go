@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -42,7 +43,6 @@ type Translation struct {
 // wrong, the source log is read and its records are counted. The result is verified by comparing the two records.
 type Translator struct {
 	readCommitted  bool
-	dropLoops      bool // see Config.DropLoops
 	table          *partitionTable
 	status         *Status
 	source, target *clients.Set
@@ -114,7 +114,7 @@ func (t *Translator) findTargetOffset(ctx context.Context, from offsets.Checkpoi
 	if from.Foreign || from.SourceOffset < 0 {
 		return untranslatable("no records of the partition have been copied yet")
 	}
-	search := lookup{from: from, dropsLoops: t.dropLoops}
+	search := lookup{from: from}
 	if search.source, err = t.openSource(ctx, from); err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ const translateSourceTimeout = 10 * time.Second
 // openSource opens the source log. It returns nil if the source is unavailable.
 func (t *Translator) openSource(ctx context.Context, from offsets.Checkpoint) (*logscan.Source, error) {
 	p := from.Partition
-	topic, err := t.handler.Topic(p.Topic)
+	records, err := t.recordsOf(ctx, from)
 	if err != nil {
 		return nil, fmt.Errorf("translate an offset of %s: %w", p, err)
 	}
@@ -153,5 +153,28 @@ func (t *Translator) openSource(ctx context.Context, from offsets.Checkpoint) (*
 	if err != nil {
 		return nil, nil //nolint:nilnil // the offset map does not need the source
 	}
-	return &logscan.Source{Log: log, Records: topic.Records}, nil
+	return &logscan.Source{Log: log, Records: records}, nil
+}
+
+// recordsOf returns the function through which the records of a checkpoint's partition pass. It is nil if they are forwarded
+// raw.
+func (t *Translator) recordsOf(
+	ctx context.Context, from offsets.Checkpoint,
+) (func(*batch.Record) (batch.Verdict, error), error) {
+	topic, err := t.handler.Topic(from.Partition.Topic)
+	if err != nil || !from.Mode.DropLoops {
+		return topic.Records, err
+	}
+
+	stored, err := t.store.Route(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("load route: %w", err)
+	}
+	source := handler.Location{ClusterID: stored.SourceCluster, Topic: topic.Source, TopicID: from.SourceTopicID}
+	target := handler.Location{ClusterID: stored.TargetCluster, Topic: topic.Target, TopicID: from.TargetTopicID}
+	provenance, err := handler.NewProvenance(source, target)
+	if err != nil {
+		return nil, err
+	}
+	return provenance.Wrap(topic.Records), nil
 }

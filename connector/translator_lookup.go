@@ -13,11 +13,10 @@ import (
 
 // lookup holds the state of one offset translation.
 type lookup struct {
-	from       offsets.Checkpoint
-	source     *logscan.Source // nil if the source is unavailable
-	target     logscan.Log
-	dropsLoops bool
-	confirmed  bool // the checkpoint is proven to belong to the current target log
+	from      offsets.Checkpoint
+	source    *logscan.Source // nil if the source is unavailable
+	target    logscan.Log
+	confirmed bool // the checkpoint is proven to belong to the current target log
 }
 
 // find sets the target offset.
@@ -302,9 +301,9 @@ func (l *lookup) checkExpired(ctx context.Context) error {
 // checkSource detects a recreated source topic that has no topic ID. It compares two records: the last source record
 // before the checkpoint, and the last record that was copied to the target. They differ if the topic was recreated.
 func (l *lookup) checkSource(ctx context.Context, copied uint64) error {
-	// Skip the comparison with `loops: drop` or right after a reset, because the source record before the checkpoint
-	// may never have been copied.
-	if l.source == nil || !l.from.SourceTopicID.IsZero() || !l.from.Opened || l.dropsLoops {
+	// Skip the comparison right after a reset, because the source record before the checkpoint may never have been
+	// copied.
+	if l.source == nil || !l.from.SourceTopicID.IsZero() || !l.from.Opened {
 		return nil
 	}
 	back, err := l.source.Back(ctx, l.from.SourceOffset, 0)

@@ -1,6 +1,6 @@
 // Package handler decides which records are copied, in which form, and to which target partition. It implements the topic
 // rules: target names and their reversal, partition alignment, filters and transforms. It also resolves the settings of
-// the rules that other packages apply, such as topic configs.
+// the rules that other packages apply, such as topic configs. [Provenance] implements `loops: drop`.
 //
 // All results depend only on the configuration, never on earlier records. Every worker therefore computes the same
 // target partition and keeps the same records. When a partition moves to another worker, its sequence numbers stay

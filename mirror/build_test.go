@@ -24,7 +24,6 @@ type batchSpec struct {
 	pad        int    // bytes added to each value
 	epoch      int32  // leader epoch
 	codec      string // "" or "zstd"
-	producer   int64  // producer ID; 0 = none
 	later      int64  // milliseconds added to the records' timestamps
 }
 
@@ -63,9 +62,6 @@ func (m batchSpec) bytes() batch.Batch {
 	be.PutUint64(b[35:], uint64(maxTimestamp))
 	for i := 43; i < 57; i++ {
 		b[i] = 0xff // producer ID, epoch and sequence are -1
-	}
-	if m.producer != 0 {
-		be.PutUint64(b[43:], uint64(m.producer))
 	}
 	be.PutUint32(b[57:], uint32(len(m.numbers)))
 	b = append(b, records...)

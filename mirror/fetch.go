@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -48,7 +47,7 @@ func (l *Lane) Want() (at route.Position, generation uint32, maxBytes int32) {
 // capacityLocked returns how many bytes may be fetched for the partition now. It returns 0 while requests to the target
 // are failing, because the partitions of one dead broker would otherwise use up the worker's memory.
 func (l *Lane) capacityLocked(now time.Time) int64 {
-	if l.stoppedLocked() || l.in.blocked() || !l.in.lookupSince.IsZero() || !l.out.acceptsBatches() {
+	if l.stoppedLocked() || l.in.blocked() || !l.out.acceptsBatches() {
 		return 0
 	}
 	due, most := l.limiters.allow(now, l.meter.bytesPerRecord())
@@ -110,17 +109,10 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 	if generation != in.generation || l.closingLocked() {
 		return
 	}
-	if l.awaitLoopFilterLocked(now, batches) {
-		l.sourceRespondedLocked(now, extent)
-		return
-	}
 
 	before := len(in.entries)
-	bytes, records, looped := in.append(now, s, batches, next, l.plan.LoopFilter)
+	bytes, records := in.append(now, s, batches, next)
 	l.limiters.charge(records, bytes)
-	if looped > 0 {
-		l.counts.returned.Add(float64(looped))
-	}
 	l.sourceRespondedLocked(now, extent)
 	if bytes > 0 && !in.requestedAt.IsZero() {
 		l.meter.fetched(now.Sub(in.requestedAt))
@@ -130,42 +122,6 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 	if in.prepare == prepareAwaitingMerge && l.out.slow() {
 		detach(in.entries[before:])
 	}
-}
-
-// awaitLoopFilterLocked reports whether any fetched batch has an unknown producer ID. Such an ID must be looked up to
-// detect a replication loop. In that case the lane discards the batches that are not prepared for sending yet, and
-// fetches them again after the lookup. It also increments the fetch generation, so that a caller such as package spill
-// can see that the batches were not accepted.
-func (l *Lane) awaitLoopFilterLocked(now time.Time, batches []batch.Batch) bool {
-	if l.plan.LoopFilter == nil {
-		return false
-	}
-	var unknown []int64
-	var bytes int64
-	var records int64
-	for _, b := range batches {
-		if _, known := l.plan.LoopFilter.Copies(b.ProducerID()); !known && !slices.Contains(unknown, b.ProducerID()) {
-			unknown = append(unknown, b.ProducerID())
-		}
-		bytes += int64(len(b))
-		records += int64(b.Records())
-	}
-	if unknown == nil {
-		return false
-	}
-	l.limiters.charge(records, bytes) // the fetch counts against the rate limits, although it will be repeated
-	l.in.lookupSince = now
-	l.in.reread()
-	l.plan.LoopFilter.Ask(unknown, l.loopFilterReady)
-	return true
-}
-
-// loopFilterReady resumes fetching after the producer IDs have been looked up for replication loop detection.
-func (l *Lane) loopFilterReady() {
-	l.lock()
-	defer l.mu.Unlock()
-	l.in.lookupSince = time.Time{}
-	l.wake.Source()
 }
 
 // Extent updates the source's log offsets from a fetch response without records.

@@ -69,7 +69,6 @@ type fetchSide struct {
 	deletedTo   route.Offset  // the source has deleted the records from position up to this offset; 0 = none
 	awaitCommit route.Offset  // fetching waits until this offset, which follows deleted records, is committed; 0 = no wait
 	rejected    rejectedRange // the batch or record that the target has rejected
-	lookupSince time.Time     // when the pending lookup of producer IDs for loop detection began; zero if there is none
 
 	extent route.LogOffsets // the source's log offsets from the latest fetch response
 	listed route.Offset     // the source's end offset from SetListedEnd; NoOffset if unknown
@@ -95,12 +94,11 @@ func newFetchSide(mem *laneMemory, at *offsets.Checkpoint, readUncommitted bool)
 	return in
 }
 
-// append queues the batches of a fetch response, and advances the position to next. It skips the batches that loops
-// identifies as copies; loops may be nil. It returns the number of bytes and records that it has queued, and the number
-// of records that it has skipped.
+// append queues the batches of a fetch response, and advances the position to next. It returns the number of
+// bytes and records that it has queued.
 func (in *fetchSide) append(
-	now time.Time, buffer *slab.Slab, batches []batch.Batch, next route.Position, loops LoopFilter,
-) (bytes, records, looped int64) {
+	now time.Time, buffer *slab.Slab, batches []batch.Batch, next route.Position,
+) (bytes, records int64) {
 	before := len(in.entries)
 	in.entries = slices.Grow(in.entries, len(batches))
 	for _, current := range batches {
@@ -111,10 +109,6 @@ func (in *fetchSide) append(
 			break
 		}
 		in.epochs.add(current.LeaderEpoch(), current.BaseOffset())
-		if isLooped(loops, current) {
-			looped += int64(current.Records())
-			continue
-		}
 		buffer.Retain(1)
 		end := in.rejected.clamp(current.NextOffset())
 		in.entries = append(in.entries, entry{
@@ -146,17 +140,7 @@ func (in *fetchSide) append(
 		in.epoch = next.LeaderEpoch
 	}
 	in.mem.held += bytes
-	return bytes, records, looped
-}
-
-// isLooped reports whether another route copied the batch from this lane's target. Copying it back would create a
-// replication loop, so the lane skips it as it skips an aborted batch.
-func isLooped(loops LoopFilter, b batch.Batch) bool {
-	if loops == nil {
-		return false
-	}
-	copies, _ := loops.Copies(b.ProducerID())
-	return copies
+	return bytes, records
 }
 
 // take removes and returns all entries, for the stream to prepare. spare is an unused slice that the lane may keep.
@@ -253,14 +237,6 @@ func (in *fetchSide) exhausted() bool {
 func (in *fetchSide) idle() bool {
 	return in.state == fetchHealthy && len(in.entries) == 0 && in.deletedTo == 0 && in.awaitCommit == 0 &&
 		in.rejected.err == nil
-}
-
-// loopLookupTimeout is how long a producer ID lookup for replication loop detection may take before the partition is
-// reported as degraded.
-const loopLookupTimeout = 10 * time.Second
-
-func (in *fetchSide) lookupTimedOut(now time.Time) bool {
-	return !in.lookupSince.IsZero() && now.Sub(in.lookupSince) > loopLookupTimeout
 }
 
 // forgetOffsets makes the source's log offsets unknown.

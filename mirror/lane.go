@@ -40,9 +40,9 @@ type Plan struct {
 	// Align makes the lane fill holes with abort markers, so that records keep their offsets. It needs a producer
 	// ID.
 	Align bool
-	// LoopFilter identifies the batches that the reverse route has written to the source. The lane skips those batches.
-	// LoopFilter is nil if there is no reverse route. If it is set, other producers are expected on the target.
-	LoopFilter LoopFilter
+	// Returned reports whether Records drops a record because it came from the target. It is nil without `loops: drop`.
+	// If it is set, other producers are expected on the target.
+	Returned func(*batch.Record) bool
 	// On holds the error policies, which the lanes of a route share. nil means the zero value.
 	On *Policies
 	// Skipped is set if the partition was restarted in a new producer epoch in order to skip records (RecordSkipped or
@@ -53,15 +53,6 @@ type Plan struct {
 	// Replicated is true if the target partition has more than one replica. The wait for replication then limits how
 	// many batches can be produced per second.
 	Replicated bool
-}
-
-// LoopFilter identifies batches that another route has copied, by their producer IDs. Its methods must not block.
-type LoopFilter interface {
-	// Copies reports whether the producer ID belongs to a route whose records must not be copied back. known is false
-	// if the ID must be looked up first.
-	Copies(id int64) (copies, known bool)
-	// Ask starts a lookup of the producer IDs. done is called when the lookup has finished, but never from within Ask.
-	Ask(ids []int64, done func())
 }
 
 // Wakers are the callbacks with which a lane notifies its fetcher and its producer. They must not block or call the

@@ -58,7 +58,7 @@ func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane) *
 		skipped: counter("causeway_skipped_records_total",
 			"Source offsets that were not copied: source_truncated, oversized or refused.", "topic", "reason"),
 		returned: counter("causeway_returned_records_total",
-			"Records dropped because they came from the target, counted at every fetch.", "topic"),
+			"Records that loops: drop has not copied, because they came from the target.", "topic"),
 		avoided: factory.NewCounter(prometheus.CounterOpts{
 			Name:        "causeway_duplicates_avoided_total",
 			ConstLabels: labels,

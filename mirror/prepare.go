@@ -32,6 +32,7 @@ type preparer struct {
 	producer  batch.Producer
 	queued    int64 // bytes used by the partition's prepared batches, including the output so far
 	compacted bool  // see detectCompaction
+	returned  int64 // see countReturned
 }
 
 // freeEntries is the number of fetch queue entries that a lane may use without charging them to the memory budget. One
@@ -87,6 +88,9 @@ func (l *Lane) handle(prep *preparer) {
 	}
 	if prep.compacted {
 		l.pos.fetched(l.stream.now(), true, false)
+	}
+	if prep.returned > 0 {
+		l.counts.returned.Add(float64(prep.returned))
 	}
 	if l.out.slow() {
 		detach(prep.out)
@@ -145,6 +149,7 @@ func total(es []entry) (bytes int64) {
 func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
 	h.out = h.out[:0]
 	h.compacted = false
+	h.returned = 0
 	h.keepHoles = merge.keepHoles
 	for i := 0; i < len(h.in); {
 		count := merge.group(h.in[i:], &h.rejected)
@@ -286,6 +291,19 @@ func (h *preparer) detectCompaction(o *batch.Options) {
 	}
 }
 
+// countReturned makes a rewrite add the records for which Plan.Returned is true to h.returned. A scan does not count them,
+// because it is always followed by a rewrite if a record is dropped.
+func (h *preparer) countReturned(o *batch.Options) {
+	keep := o.Map
+	o.Map = func(r *batch.Record) (batch.Verdict, error) {
+		verdict, err := keep(r)
+		if verdict == batch.Drop && h.plan.Returned(r) {
+			h.returned++
+		}
+		return verdict, err
+	}
+}
+
 func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	o.MaxOutput = h.output.allowance(h.queued)
 	if o.MaxOutput == 0 {
@@ -297,6 +315,9 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	}
 	if slices.ContainsFunc(h.batches, batch.Batch.HidesOffsets) {
 		h.detectCompaction(&o)
+	}
+	if h.plan.Returned != nil {
+		h.countReturned(&o)
 	}
 
 	pieces, err := h.rewriter.Rewrite(h.batches, o)

@@ -217,7 +217,7 @@ func (k *offsetChecker) unresolved() *unexpectedRange {
 }
 
 // othersExpected reports whether the lane is not meant to be the only producer of the target partition.
-func (k *offsetChecker) othersExpected() bool { return k.plan.Shared || k.plan.LoopFilter != nil }
+func (k *offsetChecker) othersExpected() bool { return k.plan.Shared || k.plan.Returned != nil }
 
 // foreignWriter suspects another producer on the target partition if a batch was stored at a higher offset than expected.
 // It does not check the first batch of a producer epoch, because this route may have written the extra records itself in

@@ -74,7 +74,7 @@ func (l *Lane) Settled() bool {
 	l.mu.LockKeepingRevision()
 	defer l.mu.Unlock()
 	awaitsLease := !l.out.idempotent() && l.out.lease.Blocked()
-	timerRuns := !l.report.interrupted.IsZero() || !l.in.lookupSince.IsZero() || awaitsLease
+	timerRuns := !l.report.interrupted.IsZero() || awaitsLease
 	return !l.active && !timerRuns
 }
 
@@ -122,10 +122,6 @@ func (l *Lane) addProgressLocked(report *status.Partition, now time.Time) {
 	switch {
 	case o.targetSuspect():
 		report.Add(status.TargetMayLackRecords, reported.lastError)
-	case l.in.lookupTimedOut(now):
-		report.Add(status.SourceFailing,
-			"cannot read the groups __causeway.* on the source cluster; waiting, "+
-				"because the next records may have been copied by another route")
 	case !o.idempotent() && o.takeover.Producing() && o.lease.Stalled(now):
 		report.Add(status.StateUnavailable, reasonLeaseStalled)
 	case reported.started && brief && o.state() != takeover.Halted:

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -24,7 +25,7 @@ func TestForeignWriterByPolicy(t *testing.T) {
 		"continue":            {Plan{On: &Policies{ForeignWriter: Continue}}, 1, false},
 		"halt":                {Plan{On: &Policies{ForeignWriter: Halt}}, 1, true},
 		"a shared target":     {Plan{On: &Policies{ForeignWriter: Halt}, Shared: true}, 0, false},
-		"two-way replication": {Plan{On: &Policies{ForeignWriter: Continue}, LoopFilter: &fakeLoopFilter{}}, 0, false},
+		"two-way replication": {Plan{On: &Policies{ForeignWriter: Continue}, Returned: func(*batch.Record) bool { return false }}, 0, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -42,7 +42,7 @@ type Checkpoint struct {
 	TargetTopicID route.TopicID `json:"target_topic_id"`
 	// LeaderEpoch is the source leader epoch of the last forwarded batch (KIP-320), or -1 if unknown.
 	LeaderEpoch int32 `json:"leader_epoch"`
-	// Fingerprint is the digest of the filter and transform that were in use, or empty if batches were forwarded raw. A
+	// Fingerprint is the digest of the filter and transform that were in use, or empty if there were none. A
 	// different handler may produce different records, so Sequence is then invalid and the producer epoch must be bumped.
 	Fingerprint string `json:"fingerprint"`
 	// Mode has the other settings that were in use. A change of them also starts a new producer epoch.
@@ -165,7 +165,8 @@ type Mode struct {
 	ReadUncommitted bool `json:"read_uncommitted,omitzero"`
 	// AtLeastOnce is true if the records are produced without a producer ID.
 	AtLeastOnce bool `json:"at_least_once,omitzero"`
-	// DropLoops is true if the route has `loops: drop`.
+	// DropLoops is true if the route has `loops: drop`. The cluster IDs of the route and the topic IDs of the checkpoint
+	// then decide which records are dropped.
 	DropLoops bool `json:"drop_loops,omitzero"`
 	// Renumbered is true if the target partition has another number than the source partition. TargetPartition is then
 	// that number, and otherwise 0. Use Checkpoint.TargetPartition and Checkpoint.SetTargetPartition.
@@ -190,8 +191,8 @@ func (c *Checkpoint) SetTargetPartition(number int32) {
 	}
 }
 
-// Rewrites reports whether the records pass through a filter or a transform.
-func (c Checkpoint) Rewrites() bool { return c.Fingerprint != "" }
+// Rewrites reports whether the records pass through a filter or a transform, or get a provenance header.
+func (c Checkpoint) Rewrites() bool { return c.Fingerprint != "" || c.Mode.DropLoops }
 
 // TwoWay reports whether an opposite route may copy the target's other records to the source.
 func (c Checkpoint) TwoWay() bool { return c.Mode.DropLoops }

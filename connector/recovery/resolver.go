@@ -39,7 +39,7 @@ type Config struct {
 	PreserveOffsets bool
 	ReadCommitted   bool
 	AtLeastOnce     bool // partitions are written without a producer ID
-	DropLoops       bool // the route skips source batches that another route has copied there
+	DropLoops       bool // the route drops the source records that came from its target
 	On              mirror.Policies
 	DeadLetter      string // the pattern for deadletter.Topic
 	// SearchValidity is the minimum time for which the result of a log search is reused. SearchRetry is the time after

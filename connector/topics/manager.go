@@ -311,6 +311,8 @@ type Pair struct {
 	IDExpiration time.Duration
 	// NoZstd is set if the target's brokers are too old for zstd.
 	NoZstd bool
+	// Provenance is nil without `loops: drop`. Otherwise Mapping.Records includes it.
+	Provenance *handler.Provenance
 
 	merged  bool  // another source topic has the same target topic; see findMerged
 	growErr error // why partitions could not be added to the target topic

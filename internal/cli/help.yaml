@@ -88,6 +88,7 @@ causeway verify:
     - In a compacted topic, only the latest record of each key is compared. Each key needs about 150 bytes of memory.
     - With `--config` or `--api`, known gaps and the records written after a cutover are not differences.
     - Replayed dead letters are differences, because they are out of order.
+    - A topic with `loops: drop` cannot be compared.
     - A fan-in of several routes, topics or partitions cannot be compared. The command finds the routes of other
       deployments in the target's consumer groups `__causeway.*`.
   examples: causeway verify --source kafka-a:9092 --target kafka-b:9092 --topics orders

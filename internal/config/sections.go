@@ -49,8 +49,8 @@ type RouteSettings struct {
 	// The compression codecs that the target accepts: none, gzip, snappy, lz4 or zstd. Other batches are recompressed
 	// with the first codec in the list. An empty list accepts all codecs.
 	TargetCodecs []string `yaml:"target_codecs" flag:"target-codecs CODEC,..." help:"compression codecs that the target accepts, as CODEC,...; other batches are recompressed with the first one"`
-	// How to handle a replication loop: `refuse` does not mirror the topic, and `drop` skips the records that the
-	// opposite route wrote. `drop` is **experimental**.
+	// How to handle a replication loop: `refuse` does not mirror the topic, and `drop` adds a
+	// [header](../guides/two-way.md#use-the-same-topic-name) to each record, and skips those that came from the target.
 	Loops  string `yaml:"loops" fingerprint:"true" default:"refuse" oneof:"refuse drop"`
 	Limits Limits `yaml:"limits"`
 
@@ -68,9 +68,6 @@ type RouteSettings struct {
 // LoopsDrop is the value of route.loops that lets two routes mirror a topic in both directions under the same name.
 // Each route skips the records that the other route wrote.
 const LoopsDrop = "drop"
-
-// LoopsDropWarning is what the log and `causeway check` say about a route that uses LoopsDrop.
-const LoopsDropWarning = "two-way mirroring under the same topic name is experimental, and may change or be removed"
 
 // Sync defines what the route copies in addition to records.
 type Sync struct {

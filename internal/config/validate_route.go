@@ -91,7 +91,7 @@ func validateCombinations(cfg *Route) error {
 	drop := cfg.Loops == LoopsDrop
 	existing := cfg.Sync.Configs.ExistingTopics
 	conflict(drop && cfg.AtLeastOnce(), "route.loops", LoopsDrop, atLeastOnce,
-		"the opposite route recognizes mirrored records by their producer ID")
+		"a target topic with an old message format would then silently remove the provenance header")
 	conflict(drop && cfg.On["foreign_writer"] == "halt", "route.loops", LoopsDrop, "route.on.foreign_writer: halt",
 		"other producers write to both clusters in a two-way mirror")
 	conflict(cfg.PreserveOffsets && cfg.AtLeastOnce(), "route.preserve_offsets", "true", atLeastOnce,

@@ -49,21 +49,16 @@ type Result struct {
 type Queue struct {
 	group     string
 	client    *wire.Client // for the target cluster
-	announce  func(ctx context.Context, source string, id int64) error
 	store     ProgressStore
 	replaying chan struct{}
 }
 
-// NewQueue returns a Queue. It does no I/O. The optional callback announce receives the producer ID of each replay
-// before any record is written. If announce returns an error, the replay is canceled.
-func NewQueue(
-	routeName string, client *wire.Client, notes ProgressStore, announce func(ctx context.Context, source string, id int64) error,
-) *Queue {
+// NewQueue returns a Queue. It does no I/O.
+func NewQueue(routeName string, client *wire.Client, notes ProgressStore) *Queue {
 	return &Queue{
 		group:     GroupPrefix + routeName,
 		client:    client,
 		store:     notes,
-		announce:  announce,
 		replaying: make(chan struct{}, 1),
 	}
 }
@@ -82,7 +77,8 @@ type progress struct {
 }
 
 // Replay writes the pending dead letters of a source topic to their target partitions, without the dead-letter headers.
-// It keeps the order within each partition of the dead-letter topic. A record that is rejected again is appended to the
+// A provenance header stays, so the opposite route of a two-way mirror does not copy the record back. Replay
+// keeps the order within each partition of the dead-letter topic. A record that is rejected again is appended to the
 // dead-letter topic, so it does not block the others.
 //
 // After an error, the result counts the records that were processed before it. The errors are ErrBusy, ErrNoTopic and
@@ -99,15 +95,10 @@ func (q *Queue) Replay(ctx context.Context, source, topic string) (Result, error
 		return Result{}, err
 	}
 	if !slices.ContainsFunc(pass.ranges, func(s partitionRange) bool { return s.from < s.to }) {
-		return Result{}, nil // nothing to replay; avoid registering a producer ID, which would be stored permanently
+		return Result{}, nil // nothing to replay
 	}
 	if pass.id, pass.epoch, err = q.client.InitProducerID(ctx); err != nil {
 		return Result{}, fmt.Errorf("target: %w", err)
-	}
-	if q.announce != nil {
-		if err := q.announce(ctx, source, pass.id); err != nil {
-			return Result{}, err
-		}
 	}
 	if err := pass.reserve(ctx, topic); err != nil {
 		return Result{}, err

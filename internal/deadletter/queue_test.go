@@ -59,14 +59,6 @@ type fixture struct {
 	kc            *kfake.Cluster
 	limit         atomic.Int64 // the maximum batch size in bytes
 	busy          atomic.Int64 // how many requests fail with NOT_ENOUGH_REPLICAS
-	announced     []int64      // the producer IDs that the queue has passed to its announce callback
-	announceErr   error        // the error that the announce callback returns
-}
-
-func (o *fixture) onAnnounce(_ context.Context, source string, id int64) error {
-	require.Equal(o.t, "orders", source)
-	o.announced = append(o.announced, id)
-	return o.announceErr
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -84,7 +76,7 @@ func newFixture(t *testing.T) *fixture {
 	w, err := wire.NewClient(cluster.Config{Name: "target", Bootstrap: o.kc.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(w.Close)
-	o.Queue = NewQueue("@a@b@1", w, o.progressStore, o.onAnnounce)
+	o.Queue = NewQueue("@a@b@1", w, o.progressStore)
 	return o
 }
 
@@ -204,22 +196,6 @@ func TestReplayFailsIfProgressCannotBeSaved(t *testing.T) {
 	o.requireReplay(Result{})
 }
 
-// A replay must publish its producer ID before it writes any record, so that the route in the opposite direction can
-// look up that ID.
-func TestNothingIsReplayedIfAnnounceFails(t *testing.T) {
-	t.Parallel()
-	o := newFixture(t)
-	o.writeLetters(letterOf("orders", "first", 1))
-	o.announceErr = errors.New("no lineage record")
-	got, err := o.Replay(t.Context(), "orders", letterTopic)
-	require.ErrorIs(t, err, o.announceErr)
-	require.Empty(t, got)
-	require.Zero(t, o.kc.PartitionInfo(targetTopic, 1).HighWatermark)
-	o.announceErr = nil
-	o.requireReplay(Result{Replayed: 1})
-	require.Len(t, o.announced, 2)
-}
-
 func TestReplayErrors(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
@@ -257,15 +233,6 @@ func TestCanceledReplayCausesNoDuplicates(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 	o.requireReplay(Result{Replayed: 1})
 	require.EqualValues(t, 2, o.kc.PartitionInfo(targetTopic, 1).HighWatermark)
-}
-
-// With `loops: drop`, each producer ID is stored permanently in its own consumer group. If a replay without dead
-// letters allocated an ID, one replay per minute would create 1,440 groups a day.
-func TestEmptyReplayAllocatesNoProducerID(t *testing.T) {
-	t.Parallel()
-	o := newFixture(t)
-	o.requireReplay(Result{})
-	require.Empty(t, o.announced)
 }
 
 func TestProgressAtSizeLimitCanBeSavedAgain(t *testing.T) {

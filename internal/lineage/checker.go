@@ -10,7 +10,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -18,7 +17,6 @@ import (
 type CheckerConfig struct {
 	Interval time.Duration // time between periodic checks for loops that other routes have created or removed
 	Wait     time.Duration // how long a new partition waits for its check before it starts unchecked
-	Drop     bool          // omit looping batches instead of rejecting the topic
 }
 
 // CheckerDeps are the dependencies that the worker provides to a Checker.
@@ -64,8 +62,6 @@ type progress struct {
 //     check has rejected, because it would otherwise copy records in a loop for a moment after each restart.
 //   - A new partition that skips source records, or whose target is not empty, also waits until the route's lineage record
 //     has been read, without a time limit. Package recovery needs that record to detect a lost checkpoint.
-//   - With CheckerConfig.Drop every topic waits without a time limit, because the lineage records decide which records are
-//     copied.
 type Checker struct {
 	cfg    CheckerConfig
 	deps   CheckerDeps
@@ -113,12 +109,12 @@ func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (w
 		}
 		check.requested = max(check.requested, step)
 		backoff.Wake(c.queued)
-		if left := check.deadline.Sub(now); left > 0 || c.cfg.Drop {
+		if left := check.deadline.Sub(now); left > 0 {
 			waiting = append(waiting, topic)
 			shortest = min(shortest, left)
 		}
 	}
-	if len(waiting) > 0 && !c.cfg.Drop {
+	if len(waiting) > 0 {
 		time.AfterFunc(shortest, c.deps.Wake)
 	}
 	return waiting
@@ -130,7 +126,7 @@ func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (w
 func (c *Checker) Exempt(
 	ctx context.Context, waiting map[string][]route.Partition,
 ) map[route.Partition]offsets.Checkpoint {
-	if c.cfg.Drop || len(waiting) == 0 {
+	if len(waiting) == 0 {
 		return nil
 	}
 	looping, err := c.looping().Get(ctx, slices.Collect(maps.Keys(waiting)))
@@ -156,21 +152,13 @@ func (c *Checker) Exempt(
 	return exempt
 }
 
-// Announce publishes a topic's producer IDs, so that routes that read the target topic can recognize mirrored batches.
-// Call it before anything is sent with these producer IDs. newIDs means that one of the IDs was just allocated. The
-// error is a *status.HaltError if the topic must not start.
-func (c *Checker) Announce(ctx context.Context, topic string, ids []int64, newIDs bool) error {
-	err := c.deps.Watch.Announce(ctx, topic, ids...)
-	if _, rejected := errors.AsType[*LoopError](err); rejected {
-		return status.ReplicationLoop.Halt(err)
-	}
-	if errors.Is(err, ErrUnannounced) {
-		return status.ConfigurationInvalid.Halt(err)
-	}
+// AddProducers passes a topic's producer IDs to Watch.AddProducers. newIDs means that one of the IDs was just allocated, so
+// that the lineage record should be written soon. AddProducers does not block.
+func (c *Checker) AddProducers(topic string, producers []int64, newIDs bool) {
+	c.deps.Watch.AddProducers(topic, producers...)
 	if newIDs {
 		backoff.Wake(c.newIDs)
 	}
-	return err
 }
 
 // Run runs the requested loop checks, and repeats the checks of all topics periodically, until ctx ends.

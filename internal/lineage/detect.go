@@ -47,6 +47,10 @@ func (e *LoopError) describeLoop() string {
 	if origin.From() == e.Target && len(e.Loop) == 1 && origin.Drop != e.Drop {
 		return e.describePath(origin, routes) + " would copy it back; set loops: drop on both routes, or on neither"
 	}
+	if origin.From() == e.Target && e.Drop {
+		return e.describePath(origin, routes) + " would copy the topic back to that cluster; " +
+			"loops: drop allows only pairs of opposite routes, so connect the clusters in a chain or a star instead of a ring"
+	}
 	if origin.From() == e.Target {
 		return fmt.Sprintf("%s would copy the topic back to that cluster; exclude the topic from one of the routes",
 			e.describePath(origin, routes))
@@ -65,28 +69,13 @@ func (e *LoopError) describePath(origin Hop, routes []string) string {
 //
 // A replication loop is a chain of routes that copies records back into the topic that they came from. There is a
 // second kind of loop: the records return to their original cluster under another topic name, and the same routes copy
-// that topic too. Two routes in opposite directions are not a loop if each route skips the batches that the other route
-// wrote.
+// that topic too. Two routes in opposite directions are not a loop if both have `loops: drop`. A longer ring is
+// rejected even then. Its records would not circulate, but one more route between its clusters would deliver them twice.
 //
 // When several routes form a loop, only the most recently started route rejects the topic. Routes that cannot read the
 // lineage records on their source are not counted, because they do not see the loop and would continue to copy. Every
 // route that runs Detect reaches the same decision.
-func Detect(c Candidate) *LoopError {
-	for _, h := range c.Upstream {
-		if c.mayDropUncopiedRecords(h) {
-			return c.reject([]Hop{h})
-		}
-	}
-	return c.walk(c.Upstream, nil)
-}
-
-// mayDropUncopiedRecords reports whether `loops: drop` would skip the batches of a route, although nothing but a shared
-// cluster ID suggests that they come from the target. In a chain, the target would silently get none of the records.
-func (c *Candidate) mayDropUncopiedRecords(h Hop) bool {
-	sharedID := c.Cluster == c.Target.ID
-	return c.Drop && sharedID && h.copiesTopic(&c.Target, c.TargetTopic) &&
-		!h.comesFrom(&c.Target) && !h.sharesBroker(&c.Target)
-}
+func Detect(c Candidate) *LoopError { return c.walk(c.Upstream, nil) }
 
 func (c *Candidate) reject(loop []Hop) *LoopError {
 	return &LoopError{
@@ -117,7 +106,7 @@ func (c *Candidate) walk(hops, path []Hop) *LoopError {
 	return nil
 }
 
-// dropped reports whether the next route in the chain skips all batches written by a given route (the entry h). That
+// dropped reports whether the next route in the chain drops all records written by a given route (the entry h). That
 // needs two conditions: the next route copies back to the given route's source, and both routes use `loops: drop`. The
 // next route is the last element of path, or the candidate if path is empty.
 func (c *Candidate) dropped(h Hop, path []Hop) bool {

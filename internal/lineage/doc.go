@@ -10,9 +10,8 @@
 // on their source are not considered (see Detect). The other routes, and the other topics of that route, are not
 // affected. docs/adr/012-lineage-records.md explains the design.
 //
-// With `loops: drop`, a route from cluster A to cluster B does not copy batches back to B if they came from B. It
-// recognizes those batches by their producer ID. Each producer ID is also stored in its own consumer group (claim.go),
-// so that no worker can overwrite an ID that another worker has stored.
+// Two opposite routes form no loop if both have `loops: drop`. They recognize each other's records by a header (see
+// handler.Provenance), and do not need the lineage records for that.
 //
 // A lineage record also lists the promotions of its source topics. It is stored outside the state, so it still shows a
 // promotion after the state was lost or restored from an older backup. Only the leader changes the promotions.

@@ -28,8 +28,8 @@ func TestLoopsBetweenClustersWithOneID(t *testing.T) {
 		"loop to a recreated topic":       {original, other, "a:9092", false, unconfirmed, none},
 		"loop to a deleted topic":         {original, unknown, "a:9092", true, unconfirmed, none},
 		"loop without topic IDs":          {unknown, unknown, "a:9092", false, unconfirmed, none},
-		"chain without topic IDs":         {unknown, unknown, "c:9092", true, unconfirmed, unconfirmed},
-		"chain to a topic that is denied": {original, unknown, "c:9092", false, unconfirmed, unconfirmed},
+		"chain without topic IDs":         {unknown, unknown, "c:9092", true, unconfirmed, none},
+		"chain to a topic that is denied": {original, unknown, "c:9092", false, unconfirmed, none},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

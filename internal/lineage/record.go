@@ -19,6 +19,15 @@ const GroupPrefix = "__causeway."
 // Group returns the name of the consumer group that holds the lineage records of a route.
 func Group(routeName string) string { return GroupPrefix + routeName }
 
+// SyncPrefix is the prefix of the groups in which group sync stores its state. They share GroupPrefix, so that one ACL
+// covers all groups of the mirror. "@@" cannot occur in a route name, whose parts are never empty.
+const SyncPrefix = GroupPrefix + "@@"
+
+// HoldsRecords reports whether a consumer group holds the lineage records of a route.
+func HoldsRecords(group string) bool {
+	return strings.HasPrefix(group, GroupPrefix) && !strings.HasPrefix(group, SyncPrefix)
+}
+
 // MaxBytes is the maximum size of a lineage record. It is the default of the broker config offset.metadata.max.bytes.
 const MaxBytes = 4096
 
@@ -80,14 +89,11 @@ type Hop struct {
 	// Renewed is when the route last renewed this entry, in Unix milliseconds. It is 0 in the nested entries of
 	// upstream routes.
 	Renewed int64 `json:"renewed,omitempty"`
-	// Producers lists the known producer IDs that the route has used to write the topic. With `loops: drop`, the list
-	// is complete.
+	// Producers lists the known producer IDs that the route has used to write the topic. They show that a checkpoint
+	// was lost. The list can be incomplete, because the workers of a route can overwrite each other.
 	Producers []int64 `json:"producers,omitempty"`
-	// Drop is set if the route uses `loops: drop`, and so skips the batches that the reverse route has written.
+	// Drop is set if the route uses `loops: drop`, and so drops the records that came from its target.
 	Drop bool `json:"drop,omitempty"`
-	// DroppedIDs lists the producer IDs of the reverse route. This route skips batches with these IDs. The IDs are
-	// stored here because the reverse route's lineage record can expire while its batches are still in the log.
-	DroppedIDs []int64 `json:"leaves,omitempty"`
 	// CannotReadSource is set if the route cannot read the lineage records on its source, and therefore cannot detect a
 	// loop.
 	CannotReadSource bool       `json:"blind,omitempty"`

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,8 +76,8 @@ const (
 type Config struct {
 	Route     string     // as in route.Route.String
 	Selection *Selection // nil if the route may select any topic
-	// Drop makes the route skip the batches that the reverse route has written, instead of rejecting the topic as a
-	// replication loop.
+	// Drop is set if the route drops the records that came from its target. An opposite route that does the same then
+	// forms no loop with it.
 	Drop bool
 }
 
@@ -100,37 +99,45 @@ type Watch struct {
 	log              hclog.Logger
 	currentSelection atomic.Pointer[Selection] // the current topic patterns; used instead of cfg.Selection
 
-	ioMu            sync.Mutex // serializes I/O and guards the fields below; taken before mu
-	ends            Identity
-	topics          map[string]*watchedTopic // by source topic
-	upstream        map[string][]Hop         // the lineage record entries last read from the source, including expired ones, by topic
-	targetCluster   route.ClusterIdentity    // describes the topics that upstream may have copied from the target
-	stored          map[string]Record        // this route's lineage records as last read or written, by target topic
-	ownRead         bool                     // a read of this route's lineage records has succeeded or was denied
-	texts           map[string]string        // the encoded form of the stored lineage records
-	failures        map[string]*failure      // the operations that are failing, by event message
-	truncated       map[string]bool          // target topics whose lineage record exceeded the size limit
-	waitUntil       time.Time                // when the initial wait for the clusters ends; zero before the first topic
-	claimsRenewedAt time.Time                // when the stored producer IDs were last renewed
-	unrenewedGroups []string                 // consumer groups of producer IDs whose renewal must be retried
-	filters         map[string]*Filter       // by source topic
-	lookups         chan struct{}            // signals that a filter has a pending lookup
+	ioMu          sync.Mutex // serializes I/O and guards the fields below; taken before mu
+	ends          Identity
+	topics        map[string]*watchedTopic // by source topic
+	upstream      map[string][]Hop         // the lineage record entries last read from the source, including expired ones, by topic
+	targetCluster route.ClusterIdentity    // describes the topics that upstream may have copied from the target
+	stored        map[string]Record        // this route's lineage records as last read or written, by target topic
+	ownRead       bool                     // a read of this route's lineage records has succeeded or was denied
+	texts         map[string]string        // the encoded form of the stored lineage records
+	failures      map[string]*failure      // the operations that are failing, by event message
+	truncated     map[string]bool          // target topics whose lineage record exceeded the size limit
+	waitUntil     time.Time                // when the initial wait for the clusters ends; zero before the first topic
 
 	mu           sync.Mutex
 	rejected     map[string]*LoopError  // by source topic; guarded by mu
 	producers    map[string]ids         // by source topic: the result of Producers; guarded by mu
 	disabled     bool                   // a cluster has no ID, so there are no lineage records; guarded by mu
-	announced    map[string]ids         // new producer IDs not yet merged into w.topics, by source topic; guarded by mu
+	added        map[string]ids         // new producer IDs not yet merged into w.topics, by source topic; guarded by mu
 	fingerprints map[string]Fingerprint // by source topic; guarded by mu
 }
 
 // watchedTopic is a source topic that the route mirrors or is about to mirror.
 type watchedTopic struct {
-	target     string
-	since      int64 // in Unix milliseconds
-	declared   bool  // the target topic exists, so its lineage record may be written
-	ids        ids   // the producer IDs with which the route writes or has written the topic
-	droppedIDs ids   // the producer IDs whose batches are dropped
+	target   string
+	since    int64 // in Unix milliseconds
+	declared bool  // the target topic exists, so its lineage record may be written
+	ids      ids   // the producer IDs with which the route writes or has written the topic
+}
+
+// ids is a sorted set of producer IDs.
+type ids []int64
+
+// with returns the union of i and more. It does not modify i.
+func (i ids) with(more ...int64) ids {
+	if len(i)+len(more) == 0 {
+		return nil
+	}
+	all := slices.Concat(i, more)
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // failure tracks an operation that keeps failing.
@@ -154,9 +161,7 @@ func NewWatch(cfg Config, source Store, target Target, log hclog.Logger, eventLo
 		failures:  map[string]*failure{},
 		truncated: map[string]bool{},
 		rejected:  map[string]*LoopError{},
-		filters:   map[string]*Filter{},
-		lookups:   make(chan struct{}, 1),
-		announced: map[string]ids{},
+		added:     map[string]ids{},
 
 		identifyTarget: target.Identify,
 		fingerprints:   map[string]Fingerprint{},
@@ -206,7 +211,6 @@ func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]stri
 	}
 	if !w.ends.sameClusters(ends) { // producer IDs are valid only on the cluster that has allocated them
 		clear(w.topics)
-		clear(w.filters)
 		w.ownRead = false
 	}
 
@@ -261,7 +265,6 @@ func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[strin
 // stops tracking the topics that are no longer mirrored on this worker. Their lineage records stay until they expire,
 // because another worker may have taken those topics over.
 func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[string]bool) (rejected []string) {
-	w.maybeRenewClaims(ctx)
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
 	here := mirrored()
@@ -297,6 +300,14 @@ func (w *Watch) Rejected() map[string]*LoopError {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return maps.Clone(w.rejected)
+}
+
+// AddProducers registers the producer IDs with which the route copies a source topic. The next Review stores them in the
+// topic's lineage record. AddProducers does no I/O.
+func (w *Watch) AddProducers(topic string, producers ...int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.added[topic] = w.added[topic].with(producers...)
 }
 
 // Producers returns the producer IDs that this route has used to copy a source topic. The IDs come from the cached
@@ -359,20 +370,17 @@ func (w *Watch) readOwnRecords(ctx context.Context) error {
 	return err
 }
 
-// readSourceRecords reads the lineage records on the source and updates the filters.
+// readSourceRecords reads the lineage records on the source, and reports a failure.
 func (w *Watch) readSourceRecords(ctx context.Context) error {
-	requested := w.pendingLookups()
-	err := w.readUpstream(ctx, requested)
-	if w.recordResult(msgSourceRead, err) {
-		w.updateFilters(requested)
-	}
+	err := w.readUpstream(ctx)
+	w.recordResult(msgSourceRead, err)
 	return err
 }
 
 // readUpstream sets w.upstream and w.targetCluster, or neither of them. It sends a request to the target only if a watched
 // topic has come from a cluster with the target's ID.
-func (w *Watch) readUpstream(ctx context.Context, requested map[string]map[int64]bool) error {
-	upstream, err := w.fetchUpstream(ctx, requested)
+func (w *Watch) readUpstream(ctx context.Context) error {
+	upstream, err := w.fetchUpstream(ctx)
 	if err != nil {
 		return err
 	}
@@ -417,7 +425,7 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 		w.topics[topic] = &watchedTopic{target: to, since: time.Now().UnixMilli()}
 	}
 
-	if err := w.readUpstream(ctx, nil); err != nil {
+	if err := w.readUpstream(ctx); err != nil {
 		return nil, fmt.Errorf("read the offset metadata of the groups __causeway.* on the source: %w", err)
 	}
 	if err := w.readOwnRecordsIfAny(ctx); err != nil {
@@ -449,9 +457,8 @@ func (w *Watch) readOwnRecordsIfAny(ctx context.Context) error {
 	return err
 }
 
-// fetchUpstream reads all lineage records on the source. It also reads the consumer groups that store the requested
-// producer IDs.
-func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int64]bool) (map[string][]Hop, error) {
+// fetchUpstream reads all lineage records on the source.
+func (w *Watch) fetchUpstream(ctx context.Context) (map[string][]Hop, error) {
 	groups, err := w.source.Groups(ctx, GroupPrefix)
 	if err != nil {
 		return nil, err
@@ -467,7 +474,7 @@ func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int6
 	slices.Sort(groups)
 	before := map[string][]Hop{}
 	for _, group := range slices.Compact(groups) {
-		if strings.HasPrefix(group, SyncPrefix) || isUnrequestedClaim(group, requested) {
+		if !HoldsRecords(group) {
 			continue
 		}
 		records, err := w.source.GroupMetadata(ctx, group)
@@ -505,7 +512,6 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 		CannotReadSource: w.failures[msgSourceRead] != nil,
 		Drop:             w.cfg.Drop,
 		Producers:        c.ids.with(),
-		DroppedIDs:       c.droppedIDs.with(),
 	}
 	if w.ends.Producer >= 0 {
 		own.Producers = c.ids.with(w.ends.Producer)
@@ -515,7 +521,6 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 		// Only the next route downstream needs these fields.
 		h.Renewed = 0
 		h.Producers = nil
-		h.DroppedIDs = nil
 		return h, true
 	}, 0)
 	own.Upstream = withoutCycles(upstream, []Hop{own}, 1)
@@ -540,8 +545,8 @@ func (w *Watch) evaluate() {
 	producers := map[string]ids{}
 	for topic, c := range w.topics {
 		w.mu.Lock()
-		c.ids = c.ids.with(w.announced[topic]...)
-		delete(w.announced, topic)
+		c.ids = c.ids.with(w.added[topic]...)
+		delete(w.added, topic)
 		w.mu.Unlock()
 		w.restoreFromRecord(topic, c)
 		if w.ownRead {
@@ -570,7 +575,6 @@ func (w *Watch) restoreFromRecord(topic string, c *watchedTopic) {
 			c.since = min(c.since, h.Since)
 		}
 		c.ids = c.ids.with(h.Producers...)
-		c.droppedIDs = c.droppedIDs.with(h.DroppedIDs...)
 	}
 }
 
@@ -621,9 +625,6 @@ func (w *Watch) record(target string, hops []Hop) string {
 		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Broker, b.Broker))
 	})
 	text, truncated := Format(hops, MaxBytes)
-	if truncated && w.cfg.Drop {
-		text, truncated = w.shrinkRecord(target, hops)
-	}
 	if truncated && !w.truncated[target] {
 		w.log.Warn("offset metadata truncated; loops through many clusters may not be detected", "topic", target)
 	}
@@ -666,9 +667,6 @@ const (
 		"if a replication loop is found after a restart, this route is treated as the newest route in the loop"
 	msgWrite = "cannot write this route's offset metadata (group __causeway.*) on the target; " +
 		"other routes cannot detect loops through this route"
-	msgClaim       = "cannot reserve this route's producer IDs on the target; the route's partitions cannot start"
-	msgRenewClaims = "cannot renew the reservations of this route's producer IDs on the target; " +
-		"after they expire, this route's records may be copied back to the source"
 )
 
 // recordResult tracks the result of an operation and reports whether it succeeded. It emits one event when the

@@ -352,3 +352,108 @@ func TestFailedReadDoesNotEraseTheProducerIDsOfLostCheckpoints(t *testing.T) {
 		require.Contains(t, producers, lost.ends.Producer)
 	})
 }
+
+// dropper returns a route with `loops: drop` that copies topics without renaming them.
+func (w clusters) dropper(from, to string, topics ...string) *mirror {
+	m := w.mirror(from, to, topics...)
+	m.cfg.Drop = true
+	m.Watch = NewWatch(m.cfg, w[from], w[to], hclog.NewNullLogger(), m.events)
+	return m
+}
+
+// Two routes copy a topic in opposite directions. If one route turns off `loops: drop`, that route must reject the
+// topic.
+func TestRouteThatStopsDroppingIsRejected(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := clusters{}
+		forward := w.dropper("A", "B", "t")
+		require.Empty(t, forward.start(t.Context()))
+		time.Sleep(time.Second)
+		back := w.dropper("B", "A", "t")
+		require.Empty(t, back.start(t.Context()))
+		time.Sleep(time.Second)
+		forward = w.mirror("A", "B", "t")
+		rejected := forward.start(t.Context())
+		require.Len(t, rejected, 1)
+		require.ErrorContains(t, rejected["t"], "loops: drop")
+		require.Empty(t, back.review(t.Context()))
+	})
+}
+
+// leaderless is a cluster on which some groups have no coordinator. Requests for those groups block.
+type leaderless struct {
+	*fakeCluster
+
+	away   string // the name suffix of the groups that have no coordinator
+	listed bool   // if set, the Groups method still lists the groups that have no coordinator
+}
+
+func (l *leaderless) Groups(ctx context.Context, prefix string) ([]string, error) {
+	groups, err := l.fakeCluster.Groups(ctx, prefix)
+	return slices.DeleteFunc(groups, func(g string) bool { return !l.listed && strings.HasSuffix(g, l.away) }), err
+}
+
+func (l *leaderless) GroupMetadata(ctx context.Context, group string) (map[string]string, error) {
+	if strings.HasSuffix(group, l.away) {
+		<-ctx.Done()
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return l.fakeCluster.GroupMetadata(ctx, group)
+}
+
+// leaderless restarts a route on a source that can lose group coordinators.
+func (w clusters) leaderless(t *testing.T, m *mirror) *leaderless {
+	t.Helper()
+	source := &leaderless{w[m.ends.Source], "none", true}
+	m.Watch = NewWatch(m.cfg, source, w[m.ends.Target], hclog.NewNullLogger(), m.events)
+	m.start(t.Context())
+	return source
+}
+
+func TestSourceTimeoutIsNotReportedAsTargetError(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := clusters{}
+		require.Empty(t, w.dropper("A", "B", "t").start(t.Context()))
+		back := w.dropper("B", "A", "t")
+		source := w.leaderless(t, back)
+		source.away = "@A@B@1"
+		back.review(t.Context())
+		require.Contains(t, back.failures, msgSourceRead)
+		require.NotContains(t, back.failures, msgOwnRead)
+	})
+}
+
+// A lineage record must not count as deleted when ListGroups omits its consumer group. The rejected route would start.
+func TestUnlistedRecordIsNotTreatedAsDeleted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := clusters{}
+		require.Empty(t, w.mirror("A", "B", "t").start(t.Context()))
+		time.Sleep(time.Second)
+		back := w.mirror("B", "A", "t")
+		source := w.leaderless(t, back)
+		source.away = "@A@B@1"
+		source.listed = false
+		require.Equal(t, []string{"t"}, back.review(t.Context()))
+	})
+}
+
+// The producer IDs show that a checkpoint was lost, so a later process must find them.
+func TestAddedProducerIDsOutlastTheProcess(t *testing.T) {
+	t.Parallel()
+	w := clusters{}
+	first := w.mirror("A", "B", "t")
+	require.Empty(t, first.start(t.Context()))
+	first.AddProducers("t", 7, 5)
+	require.Empty(t, first.review(t.Context()))
+
+	second := w.mirror("A", "B", "t")
+	require.Empty(t, second.start(t.Context()))
+	producers, known := second.Producers("t")
+	require.True(t, known)
+	require.Equal(t, []int64{5, 7, first.ends.Producer}, producers)
+}

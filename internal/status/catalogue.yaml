@@ -553,7 +553,7 @@
     Exclude the topic from one of the routes, or give its copy another name.
   details: >-
     A removed route still counts for three days. To start sooner, delete its consumer group `__causeway.<route>` on the
-    halted route's source. Never do that with `loops: drop`. If clusters share a cluster ID, a chain can look like a loop
+    halted route's source. If clusters share a cluster ID, a chain can look like a loop
     before Kafka 2.8, or if its first and last cluster advertise the same address. The message then names that cause.
   state: halted
   records: true

@@ -77,9 +77,6 @@ func New(settings *config.Route, deps Deps) (*Worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.DropLoops {
-		deps.Log.Warn("route.loops is drop: " + config.LoopsDropWarning)
-	}
 
 	worker := &Worker{deps: deps, comparison: comparison{own: settings}}
 	name := settings.RouteName()

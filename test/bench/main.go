@@ -47,6 +47,7 @@ func parts() []part {
 		{"hot", (*testEnv).hot},
 		{"busy-route", (*testEnv).busyRoute},
 		{"filter", (*testEnv).filter},
+		{"loops", (*testEnv).loops},
 		{"padding", (*testEnv).padding},
 		{"compacted", (*testEnv).compacted},
 		{"keys", (*testEnv).keys},

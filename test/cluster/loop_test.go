@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/harness"
@@ -31,17 +30,9 @@ func TestTwoWayClustersDropReturnedRecords(t *testing.T) {
 	}
 	for _, l := range []*lab{a, b} {
 		l.kafka.CreateTopic(t, topic, partitions, nil)
-		// Write to the target first, so that each worker uses its own producer ID. The workers share a producer ID only
-		// if the target is empty.
 		write(l)
 	}
 	forward := a.startDroppingRoute(t, b, topic)
-	// Delete the consumer group that stores the route's lineage record. This simulates the worst case, in which a delayed
-	// write overwrites the lineage record. The workers do not restore it during the test, because
-	// discover_interval is long.
-	deleted, err := kadm.NewClient(b.kafka.Client(t)).DeleteGroup(t.Context(), "__causeway.@east@west@1")
-	require.NoError(t, err)
-	require.NoError(t, deleted.Err)
 	back := b.startDroppingRoute(t, a, topic)
 
 	write(b)

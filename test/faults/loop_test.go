@@ -74,7 +74,7 @@ func TestC18ReplicationLoopIsRejected(t *testing.T) {
 }
 
 // TestC18ReplicationLoopDropsReturnedRecords produces to the same topic on both clusters and mirrors it in both
-// directions, while one route is repeatedly killed. Each cluster must end up with every record exactly once, in the
+// directions, while both routes are repeatedly killed. Each cluster must end up with every record exactly once, in the
 // order of its producer.
 func TestC18ReplicationLoopDropsReturnedRecords(t *testing.T) {
 	t.Parallel()
@@ -107,7 +107,13 @@ func TestC18ReplicationLoopDropsReturnedRecords(t *testing.T) {
 		randomDelay(t, 1500*time.Millisecond)
 		forward.Kill()
 		forward.Start()
+		randomDelay(t, 500*time.Millisecond)
+		back.Kill()
+		back.Start()
 	}
+	back.API().AwaitReady()
+	back.Stop() // also restart a route after a clean shutdown
+	back.Start()
 	written := int64(2000)
 	for _, f := range feeds {
 		written += f.End()

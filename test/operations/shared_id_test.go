@@ -31,7 +31,11 @@ func TestChainOfClustersWithOneIDIsNoLoop(t *testing.T) {
 		d.run("check" + between(d.b, d.c) + flags)
 		d.startWith(between(d.b, d.c) + flags).run("wait")
 		require.ElementsMatch(t, d.a.Values("orders"), d.c.Values("orders"))
-		d.run("verify" + between(d.b, d.c))
+		if settings == "{}" {
+			d.run("verify" + between(d.b, d.c))
+		} else {
+			require.Contains(t, d.exits(exitIncomparable, "verify"+between(d.b, d.c)+flags), "route.loops is drop")
+		}
 
 		require.Contains(t, d.refused("check"+between(d.c, d.a)+flags), "replication loop")
 		d.startWith(between(d.c, d.a) + flags).awaitCondition(status.ReplicationLoop)

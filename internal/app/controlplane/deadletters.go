@@ -11,7 +11,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -29,20 +28,10 @@ func newDeadLetters(f *config.Route, target *clients.Set, term controller.Curren
 
 // newDeadLetterQueue returns nil if the target cluster is not configured.
 func newDeadLetterQueue(f *config.Route, target *clients.Set) *deadletter.Queue {
-	name := f.RouteName().String()
 	if target == nil {
 		return nil
 	}
-
-	var claim func(ctx context.Context, source string, id int64) error
-	if f.Loops == config.LoopsDrop {
-		// The route in the opposite direction must recognize the producer ID of a replay, or it would copy the replayed
-		// dead letters back to their source.
-		claim = func(ctx context.Context, source string, id int64) error {
-			return lineage.Claim(ctx, target.Groups, name, source, id)
-		}
-	}
-	return deadletter.NewQueue(name, target.Control, target.Groups, claim)
+	return deadletter.NewQueue(f.RouteName().String(), target.Control, target.Groups)
 }
 
 // RetryDeadLetters implements api.DeadLetterStore.

@@ -71,7 +71,6 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	source.connect(ctx, &checks.Report)
 	target.connect(ctx, &checks.Report)
 	checks.checkDelivery(target)
-	checks.checkExperimental()
 	switch {
 	case checks.file.Coordination.OnKafka():
 		if err = checks.checkState(ctx, source, target); err != nil {

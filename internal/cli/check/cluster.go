@@ -19,7 +19,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
@@ -449,19 +448,6 @@ func (p *checker) checkDelivery(target *clusterInfo) {
 			Value:    "no IdempotentWrite",
 			Reason:   target.Config.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")),
 			Fix:      "grant IdempotentWrite on the cluster; " + route.AtLeastOnceHint,
-		})
-	}
-}
-
-// checkExperimental warns about the experimental features that the route uses.
-func (p *checker) checkExperimental() {
-	if p.file.Loops == config.LoopsDrop {
-		p.add(result{
-			Severity: Warning,
-			Key:      "route.loops",
-			Value:    config.LoopsDrop,
-			Reason:   config.LoopsDropWarning,
-			Fix:      "use refuse, and give the copies other names with route.topics.rename, such as {source}.{topic}",
 		})
 	}
 }

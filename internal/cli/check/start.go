@@ -157,7 +157,11 @@ func (c *startCheck) reportUnknown(t newTopic, err error) {
 // open returns the log of a source partition with the route's isolation level and filter.
 func (c *startCheck) open(t newTopic, part route.Partition) (*logscan.Source, error) {
 	log, err := c.sourceLogs.Log(part, c.file.Isolation == connector.ReadCommitted)
-	return &logscan.Source{Log: log, Records: t.Records}, err
+	source := &logscan.Source{Log: log, Records: t.Records}
+	if t.provenance != nil {
+		source.Records = t.provenance.Wrap(t.Records)
+	}
+	return source, err
 }
 
 // mayBeCopied reports whether an earlier mirror may have copied records of a partition whose position is unknown.

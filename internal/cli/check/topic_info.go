@@ -45,7 +45,8 @@ type topicPair struct {
 	source, target topicInfo
 	// otherWriter describes another writer of the target topic. It is empty if none is known.
 	otherWriter string
-	merged      []*topicPair // all pairs with the same target topic, including this one
+	merged      []*topicPair        // all pairs with the same target topic, including this one
+	provenance  *handler.Provenance // nil without `loops: drop`, or if the target topic does not exist
 }
 
 // sides returns the source topics and the target topics of the pairs.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
@@ -65,6 +66,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 			p.checkSource(t)
 			p.checkRequestSize(target, t)
 			p.checkTarget(ctx, target, t)
+			p.checkProvenance(source, target, t)
 		}
 
 		tiering{p, target}.run(ctx, source, pairs)
@@ -104,6 +106,27 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 			}, t.Source)
 		}
 	}
+}
+
+// checkProvenance reports a topic for which `loops: drop` cannot tell the source from the target. It sets t.provenance.
+func (p *checker) checkProvenance(source, target *clusterInfo, t *topicPair) {
+	if p.file.Loops != config.LoopsDrop || t.target.partitions == 0 { // a topic has no ID before it is created
+		return
+	}
+	from := handler.Location{ClusterID: source.id, Topic: t.Source, TopicID: t.source.id}
+	to := handler.Location{ClusterID: target.id, Topic: t.Target, TopicID: t.target.id}
+	provenance, err := handler.NewProvenance(from, to)
+	if err != nil {
+		p.add(result{
+			Severity: Error,
+			Key:      "route.loops",
+			Value:    p.file.Loops,
+			Reason:   err.Error(),
+			Fix:      "set route.loops to refuse, and route.topics.rename to {source}.{topic}",
+		}, t.Source)
+		return
+	}
+	t.provenance = provenance
 }
 
 // checkLoops finds topics that other routes would copy back, which creates a replication loop. It reads the lineage

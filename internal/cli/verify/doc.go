@@ -5,6 +5,6 @@
 // topic that will delete data earlier than its source. The route's known gaps are listed. They are differences only
 // if they change the latest value of a key in a compacted topic. The package writes nothing.
 //
-// A fan-in interleaves the records of several sources, and is reported as not compared. The lineage records on the target
-// show the routes of all deployments.
+// A fan-in interleaves the records of several sources, and is reported as not compared. So is a topic with `loops: drop`.
+// The lineage records on the target show the routes of all deployments.
 package verify

@@ -415,6 +415,9 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 		case len(sources) > 1:
 			found.NotCompared = append(found.NotCompared, fmt.Sprintf(
 				"topics %s share the target topic %s (a fan-in) and cannot be compared", human.And(sources), shared))
+		case v.Route.Loops == config.LoopsDrop:
+			found.NotCompared = append(found.NotCompared, fmt.Sprintf(
+				"topic %s interleaves the records of several clusters (route.loops is drop) and cannot be compared", shared))
 		case fanIn != "":
 			found.NotCompared = append(found.NotCompared, fanIn)
 		default:

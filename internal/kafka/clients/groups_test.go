@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
-// If the lineage records cannot be read, topics start unchecked, or with `loops: drop` do not start at all.
+// If the lineage records cannot be read, topics start unchecked.
 func TestLineageRecordsAreReadFromACoordinatorThatIsTooSlowForGroupSync(t *testing.T) {
 	t.Parallel()
 	kfaketest.Simulate(t, func(t *kfaketest.T) {
