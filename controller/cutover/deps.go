@@ -174,7 +174,7 @@ type Topology interface {
 	// Others returns how the other routes of this process use the two clusters. It does no I/O.
 	Others() Others
 	// Select returns the source topic of each of the target topics that the route's patterns select. The name is empty if
-	// another route mirrors the topic, or if the topic is copy-only.
+	// another route mirrors the topic, or if it is the copy of a copy-only topic. The originals of those copies are omitted.
 	Select(targets []string) (map[string]string, error)
 	// Prepare starts the direction, so that it can map the given topics back. It adds no topic, and is idempotent.
 	Prepare(ctx context.Context, topics map[string]observe.Topic) error

@@ -271,15 +271,27 @@ func (o *Opposite) Select(targets []string) (map[string]string, error) {
 		return nil, err
 	}
 
+	// A copy-only topic always belongs to the forward direction.
+	reversed := o.routes.Own.Name.Direction == route.Reverse
+	var ofForward map[string]route.CopyOnly
+	if forward, running := o.routes.Running(o.id()); reversed && running {
+		ofForward = forward.Topics.CopyOnly()
+	}
+
 	own := o.routes.Own.Topics
 	conflicts := o.Others().Conflicts
 	sources := map[string]string{}
 	for _, target := range targets {
 		name := rules.TargetName(target)
-		if rules.Selects(target) && (own.IsCopyOnlyTarget(target) || name != "" && own.CopyOnlyByConfig(name) != "") {
+		copyOnly := own.IsCopyOnlyTarget(target) || name != "" && own.CopyOnlyByConfig(name) != ""
+		switch {
+		case reversed && (copyOnly || ofForward[target] != ""):
+			continue // an empty name would stop the topic in the forward direction
+		case copyOnly && rules.Selects(target):
 			sources[target] = ""
 			continue
 		}
+
 		allowed := rules.Selects(target) && rules.Permit(target, name) == nil
 		if !allowed || own.CheckMapping(name, target) != nil {
 			continue
