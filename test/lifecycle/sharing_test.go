@@ -76,11 +76,20 @@ func (w *world) checkSecondSource() {
 	}
 }
 
-// checkCopyOnly checks that a route with only copy-only topics has no readiness.
+// checkCopyOnly checks that a route with only copy-only topics has no readiness, and syncs no group in a shared topic.
 func (w *world) checkCopyOnly(status status) {
 	t := w.topics[0]
 	if route := status.routes[t.route]; route == nil || route.failover != notAssessed {
 		w.violate(4, "copy-only-is-assessed", t, "%s", status)
+	}
+
+	// No consumer reads the cluster b in these scenarios, so any commit there is from group sync.
+	for _, shared := range w.topics {
+		for i, p := range shared.on[w.sites[1]].partitions {
+			if len(p.commits) > 0 {
+				w.violate(3, "commit-in-shared-topic", shared, "partition %d has the commits %v", i, p.commits)
+			}
+		}
 	}
 }
 
