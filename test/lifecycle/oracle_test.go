@@ -708,7 +708,11 @@ func (w *world) lacksOnlyIdleTombstones(t *topic) bool {
 // checkStatus checks the good verdicts. Nothing may have changed for settleTime.
 func (w *world) checkStatus(status status) {
 	for name, route := range status.routes {
-		if route.failover != "" && route.failover != worstReadiness(route.conditions) {
+		want := worstReadiness(route.conditions)
+		if w.sharesTarget() {
+			want = notAssessed
+		}
+		if route.failover != "" && route.failover != want {
 			w.violate(4, "readiness-contradicts-conditions", nil, "%s is %s: %s", name, route.failover, status)
 		}
 	}

@@ -112,7 +112,8 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 	}
 	w.clearPostponed()
 	w.checkRecovery()
-	if w.verdictsCompared == 0 && len(w.violations) == 0 {
+	hasVerdicts := !w.sharesTarget() // checkCopyOnly checks that copy-only topics have none
+	if hasVerdicts && w.verdictsCompared == 0 && len(w.violations) == 0 {
 		w.violate(12, "verdicts-never-compared", nil, "the run has not tested this property")
 	}
 	return w
