@@ -434,7 +434,6 @@ func storeEndings(
 	for _, name := range observed.Names() {
 		records[name] = store.State().Promoted[name].Clone()
 		records[name].Recorded = true
-		records[name].ExtraStarts = extraStarts(observed, records[name])
 	}
 	foreign := map[string][]offsets.Gap{}
 	for _, part := range parts {
@@ -455,20 +454,6 @@ func storeEndings(
 		return err
 	}
 	return store.Put(ctx, history.Change{Promoted: records})
-}
-
-// extraStarts returns the value of history.Promotion.ExtraStarts.
-func extraStarts(observed *observe.Observation, record *history.Promotion) map[int32]route.Offset {
-	starts := map[int32]route.Offset{}
-	for _, p := range observed.Target.Partitions(record.Target) {
-		if start := observed.Target.Of(p).Start; int(p.Partition) >= len(record.Partitions) && start > 0 {
-			starts[p.Partition] = start
-		}
-	}
-	if len(starts) == 0 {
-		return nil
-	}
-	return starts
 }
 
 // reportOffsets adds the cutover offsets of recorded topics to the report. If the source was reachable at the start,

@@ -72,7 +72,8 @@ func (r *Reversal) LateStarts() map[route.Partition]route.Offset {
 }
 
 // deletedSinceCutover returns the ranges of a topic that the target has deleted before they could be copied. Applications
-// also write to the partitions that only the target has, although those have no cutover offsets.
+// also write to the partitions that only the target has, although those have no cutover offsets. Their range
+// starts at offset 0, so it includes any records that were deleted before the cutover.
 func (r *Reversal) deletedSinceCutover(name string) (deleted []offsets.Gap) {
 	record := r.Promoted[name]
 	for _, to := range r.Target.Partitions(record.Target) {
@@ -87,8 +88,6 @@ func (r *Reversal) deletedSinceCutover(name string) (deleted []offsets.Gap) {
 			cut := r.Boundaries[route.Partition{Topic: name, Partition: to.Partition}].Checkpoint
 			gap.From = cut.TargetOffset
 			gap.TopicID = cut.TargetTopicID
-		} else if !r.Target.Recreated(record.Target, record.TargetID) {
-			gap.From = record.ExtraStarts[to.Partition]
 		}
 		if r.Target.Of(to).Err == nil && gap.From < gap.To {
 			deleted = append(deleted, gap)

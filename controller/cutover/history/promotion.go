@@ -29,9 +29,6 @@ type Promotion struct {
 	Failback   string        `json:"failback,omitempty"` // the ID of the plan that has handed the topic to the opposite direction
 	Retired    time.Time     `json:"retired,omitzero"`
 	Partitions []Offsets     `json:"partitions"` // by number
-	// ExtraStarts holds the log start offsets, at the cutover, of the partitions that only the target had. It omits
-	// offset 0.
-	ExtraStarts map[int32]route.Offset `json:"extra_starts,omitempty"`
 	// Rebuilt is stored before a rebuild stops or deletes the topic on the source, and is removed when the topic is
 	// failed back. It is not part of the plan, because another plan has to create the topic if this one ends early.
 	Rebuilt *Definition `json:"rebuilt,omitempty"`
