@@ -203,30 +203,12 @@ func newRestore() (cmd *cobra.Command) {
 
 // restoreRoutes restores every route of a backup. A route whose cluster is down does not keep the others from being
 // restored.
-//
-// A backup cannot see that a run-time route has not been added again yet. The restore of the first route therefore stays
-// unfinished until all routes are restored, so that a backup in the meantime fails.
 func restoreRoutes(ctx context.Context, server *client.Client, all []routeBackup, stderr io.Writer) error {
-	addsRoutes := slices.ContainsFunc(all[1:], func(b routeBackup) bool { return b.Definition != nil })
-	first := slices.IndexFunc(all, func(b routeBackup) bool { return b.Name != "" })
-	if addsRoutes && first >= 0 {
-		all[first].text = append([]byte(`{"unfinished":true,`), all[first].text[1:]...) // the object has other fields
-	}
-
 	var errs []error
 	for i := range all {
 		errs = append(errs, restoreRoute(ctx, server, &all[i], stderr))
 	}
-	if err := errors.Join(errs...); err != nil || !addsRoutes || first < 0 {
-		return err
-	}
-
-	nothing := routeBackup{
-		Name:      all[first].Name,
-		Direction: all[first].Direction,
-		text:      fmt.Appendf(nil, `{"v":%d}`, state.Version),
-	}
-	return restoreRoute(ctx, server, &nothing, stderr)
+	return errors.Join(errs...)
 }
 
 // leaderWait is how long a restore waits for the leader of a route that has just started.

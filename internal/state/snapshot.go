@@ -40,10 +40,6 @@ type Snapshot struct {
 	Ownership ownership.Exported `json:"ownership,omitempty"`
 	// Commands holds the pending commands. A backup omits them, because an offset reset must not be repeated.
 	Commands map[route.Partition]route.Command `json:"-"`
-
-	// Unfinished is set only in a request to restore. The client has other routes to add, so backups of this route fail
-	// until the client sends another request without the field.
-	Unfinished bool `json:"unfinished,omitempty"`
 }
 
 // ID identifies the direction that the snapshot was taken from.

@@ -190,9 +190,6 @@ func (s *Service) Restore(ctx context.Context, saved state.Snapshot) (Restored, 
 		return guard.result, err
 	}
 
-	if saved.Unfinished {
-		return guard.result, nil
-	}
 	return guard.result, s.setRestoring(ctx, false)
 }
 
