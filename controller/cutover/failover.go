@@ -181,7 +181,6 @@ func releaseStoredStep() step {
 		Description: "Apply the topic configs and the ACLs that were withheld, as last read from {source}",
 		Commits:     true,
 		Do: func(ctx context.Context, env *environment, try *attempt) error {
-			restoreDeleted(ctx, env, try)
 			if err := release(ctx, env, try); err != nil {
 				return err
 			}

@@ -2,13 +2,11 @@ package cutover
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -115,22 +113,4 @@ func handedOverAfterRebuild(both directions) (topics []string) {
 	}
 	slices.Sort(topics)
 	return topics
-}
-
-// restoreDeleted creates the target topics that a rebuild had deleted when a failover canceled it. The applications would
-// otherwise find no topic, or one with the defaults of the brokers. It sends no request for other topics.
-func restoreDeleted(ctx context.Context, env *environment, try *attempt) {
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-	defer cancel()
-	for _, name := range try.Names() {
-		rebuild := env.promotions.State().Rebuilds[name]
-		if !rebuild.CanCreateTarget() || env.Selection.Permit(name, rebuild.Target) != nil {
-			continue
-		}
-		saved := rebuild.Definition
-		_, err := env.TargetAdmin.CreateTopicWithID(ctx, saved.Spec(rebuild.Target)) // an existing topic is no error
-		if err != nil {
-			try.found.AddTopic(finding.Warns.On(status.TopicSettingsLost), name, fmt.Sprintf("%s: %v", saved, err))
-		}
-	}
 }

@@ -207,13 +207,9 @@ func (o *outcome) checkTopics(changed map[string]string) {
 	}
 }
 
-// absentOnTarget reports whether the target of a mirrored topic was deleted, or has not been created yet. A failover
-// creates only the topics that a rebuild has deleted, because it cannot read the settings of the others.
+// absentOnTarget reports whether the target of a mirrored topic was deleted, or has not been created yet.
 func absentOnTarget(observed *observe.Observation, name string) bool {
-	if !observed.Selects(name) || !logscan.IsMissing(observed.Target.Topics[name].Err) {
-		return false
-	}
-	return !observed.Promotions.Rebuilds[name].CanCreateTarget()
+	return observed.Selects(name) && logscan.IsMissing(observed.Target.Topics[name].Err)
 }
 
 // checkPositions checks a consumer in a failover, when its position can be beyond the end of the standby's log. A group

@@ -186,7 +186,6 @@ func TestFailoverIsNotBlockedByARebuild(t *testing.T) {
 
 		require.Contains(t, codes(m.do(cutover.Failover).Warnings), status.RebuildIncomplete)
 		require.Equal(t, planstate.Canceled, m.finish(rebuild).State)
-		require.Len(t, w.b.fake.PartitionInfos("orders"), 3)
 	})
 }
 

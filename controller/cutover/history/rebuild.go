@@ -17,11 +17,6 @@ type Rebuild struct {
 	Definition *Definition `json:"definition,omitempty"`
 }
 
-// CanCreateTarget reports whether the settings of the target topic are stored, so that a failover can create it. r may be nil.
-func (r *Rebuild) CanCreateTarget() bool {
-	return r != nil && r.Definition != nil && r.Definition.Partitions != 0
-}
-
 // RebuildOf returns the rebuild of a topic that is not promoted, or nil. s may be nil.
 func (s *State) RebuildOf(topic string) *Rebuild {
 	if s == nil || s.Promoted[topic] != nil {
