@@ -85,20 +85,8 @@ type Request struct {
 
 // omissions returns the warnings for Omitted. The plan can include such a topic, because discovery runs after package
 // destination has decided. Omitted can have the name of the topic on either cluster.
-//
-// A failover also names the topics that were stopped after a failback. The opposite direction knows whether a rebuild has
-// stopped them, but its state is on the lost cluster.
 func (r *Request) omissions(chosen *selected) (found finding.Set) {
-	omitted := map[string]string{}
-	own := chosen.both.own
-	for name := range own.Returned {
-		requested := len(r.Topics) == 0 || matchesAny(r.Topics, name)
-		if r.Kind == Failover && requested && own.excluded(name) && own.removed(name) {
-			omitted[name] = "stopped by a rebuild, a cutover or an operator; its copy on {target} may be incomplete"
-		}
-	}
-	maps.Copy(omitted, r.Omitted)
-
+	omitted := maps.Clone(r.Omitted)
 	for name, topic := range chosen.topics {
 		delete(omitted, name)
 		delete(omitted, topic.Target)

@@ -10,9 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -108,30 +106,6 @@ func TestRepeatedFailoverWarnsOfTheTopicsThatItOmitsNow(t *testing.T) {
 		require.Len(t, omitted, 1)
 		require.Equal(t, []string{name}, omitted[0].Subjects)
 	}
-}
-
-func TestFailoverNamesATopicThatWasStoppedAfterAFailback(t *testing.T) {
-	t.Parallel()
-	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
-	store := history.NewStore(p.forward, route.Route{}, func() bool { return true })
-	require.NoError(t, store.Load(t.Context()))
-	returned := map[string]*boundary.Returned{"orders": {}, "stopped": {}}
-	require.NoError(t, store.Put(t.Context(), history.Change{Returned: returned}))
-	p.forward.excluded = true
-
-	omitted := func(patterns ...string) (names []string) {
-		options := Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}}
-		report, _ := p.lead(Request{Options: options, Topics: patterns})
-		for _, warning := range report.Warnings {
-			if warning.Code == status.TopicsOmitted {
-				names = append(names, warning.Subjects...)
-			}
-		}
-		return names
-	}
-	require.Equal(t, []string{"stopped"}, omitted())
-	require.Equal(t, []string{"stopped"}, omitted(".*"))
-	require.Empty(t, omitted("orders"))
 }
 
 func TestPlanDoesNotReportItsOwnTopicAsOmitted(t *testing.T) {
