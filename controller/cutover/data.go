@@ -38,9 +38,7 @@ type planData struct {
 	Created []string `json:"created,omitempty"`
 	// WithSource is true if the source was reachable when the plan started.
 	WithSource bool `json:"with_source"`
-	// AcceptedGaps is true if a gap was accepted since the previous plan. An early end of the plan does not revert that.
-	AcceptedGaps bool `json:"accepted_gaps,omitempty"`
-	// RemovedGateways lists the unresponsive gateways that the request has removed. An early end does not revert that either.
+	// RemovedGateways lists the unresponsive gateways that the request has removed. An early end does not revert that.
 	RemovedGateways []string `json:"removed_gateways,omitempty"`
 	// ExcludedGateways lists the gateways that did not confirm the hold in time.
 	ExcludedGateways []string `json:"excluded_gateways,omitempty"`
@@ -107,8 +105,8 @@ const maxRemovedInReason = 10
 // ifStopped adds the changes at the start of the plan to the text of a step.
 func (d planData) ifStopped(text string) string {
 	var changes []string
-	if d.AcceptedGaps {
-		changes = append(changes, "the accepted gaps stay accepted")
+	if d.acceptsGaps() {
+		changes = append(changes, "any gap that it has accepted stays accepted")
 	}
 	if d.movesClients() && d.Kind != Failover && slices.Contains(d.Accept, status.OpenTransaction) {
 		changes = append(changes, "any transaction that it has aborted stays aborted")

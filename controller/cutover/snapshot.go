@@ -89,20 +89,6 @@ func (s *snapshot) hasGapsToReport(ignored []status.Ignore) bool {
 	return false
 }
 
-// acceptedGapsSinceLastPlan reports whether a gap of some topics was accepted after the start of the latest plan. The request
-// for a plan does not show that, because the CLI accepts exported gaps with a separate request.
-func (s *snapshot) acceptedGapsSinceLastPlan(topics []string) bool {
-	var latest time.Time
-	for _, earlier := range s.plans.All() {
-		if earlier.Started.After(latest) {
-			latest = earlier.Started
-		}
-	}
-	return slices.ContainsFunc(topics, func(name string) bool {
-		return slices.ContainsFunc(s.gaps[name], func(g offsets.Gap) bool { return g.Accepted.After(latest) })
-	})
-}
-
 // ended reports whether a cutover of the whole route has left the direction without a standby topic.
 func (s *snapshot) ended() bool { return s.Patterns != history.PatternsHere && s.mirrorsNothing() }
 

@@ -110,7 +110,7 @@ type draft struct {
 func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, err error) {
 	env := d.leader.env
 	endsDiscovery := d.data.WholeRoute && env.promotions.State().Patterns == history.PatternsHere
-	changes := endsDiscovery || len(d.replaced) > 0 || d.acceptsGaps()
+	changes := endsDiscovery || len(d.replaced) > 0 || d.req.acceptsGaps()
 	if !d.req.DryRun { // the request can still accept gaps, or end discovery
 		if err = d.cancelReplaced(ctx); err != nil {
 			return Plan{}, err
@@ -269,7 +269,6 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 	if err := d.acceptGaps(ctx, planned.Topics); err != nil {
 		return Plan{}, err
 	}
-	planned.Data.AcceptedGaps = d.leader.env.own.snapshot().acceptedGapsSinceLastPlan(planned.Topics)
 	if err := d.removeUnresponsive(ctx, &planned.Data); err != nil {
 		return Plan{}, err
 	}
@@ -296,16 +295,16 @@ func (d *draft) cancelReplaced(ctx context.Context) error {
 	return nil
 }
 
-func (d *draft) acceptsGaps() bool {
-	if d.req.Kind == Rebuild { // its codes concern the records of the target, and its plan lists those
+func (o Options) acceptsGaps() bool {
+	if o.Kind == Rebuild { // its codes concern the records of the target, and its plan lists those
 		return false
 	}
-	return slices.ContainsFunc(gaps.Codes(), func(code status.Code) bool { return slices.Contains(d.req.Accept, code) })
+	return slices.ContainsFunc(gaps.Codes(), func(code status.Code) bool { return slices.Contains(o.Accept, code) })
 }
 
 // acceptGaps accepts those gaps of some topics whose codes the request accepts.
 func (d *draft) acceptGaps(ctx context.Context, topics []string) error {
-	if !d.acceptsGaps() {
+	if !d.req.acceptsGaps() {
 		return nil
 	}
 	return d.leader.env.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {

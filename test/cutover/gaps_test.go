@@ -165,6 +165,5 @@ func TestPlanThatEndsEarlyReportsTheGapsThatItHasAccepted(t *testing.T) {
 			require.Contains(t, reason, "accepted")
 			require.NotContains(t, reason, "nothing was changed")
 		}
-		require.Contains(t, m.finish(m.begin(req)).Reason, "nothing was changed", "all gaps were accepted before")
 	})
 }
