@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// ExcludeRemedy is the last resort for a lost promotion. Both directions of a route share their exclude patterns.
-const ExcludeRemedy = "add the topic to route.topics.exclude, " +
+// excludeRemedy is the last resort for a lost promotion. Both directions of a route share their exclude patterns.
+const excludeRemedy = "add the topic to route.topics.exclude, " +
 	"or if it was failed back, add the clusters of that direction to runtime_routes.allow"
 
 // lineageTimeout limits how long an unavailable group coordinator delays a term or a discovery.
@@ -204,5 +204,5 @@ func (g *PromotionGuard) reasonOnlyInLineage() string {
 		"but the state lacks that promotion; " +
 		"undo a rename of the route, restore a later backup with `causeway restore`, or run " +
 		route.CommandLine(g.routeName, "failover --to CLUSTER --accept source_reachable --topics TOPIC") +
-		" if the topic still has checkpoints; otherwise " + ExcludeRemedy
+		" if the topic still has checkpoints; otherwise " + excludeRemedy
 }

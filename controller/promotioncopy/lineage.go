@@ -2,22 +2,18 @@ package promotioncopy
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/lineage"
-	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -27,21 +23,16 @@ const RenewInterval = 10 * time.Minute
 
 // Deps are the dependencies of a Lineage.
 type Deps struct {
-	Events         *events.Log
 	Route          route.Route
 	Source, Target *clients.Set
 	Store          offsets.RouteStore
 	Topics         *mirrored.Topics
-	// Owners may be nil if no other route can write to the target.
-	Owners *ownership.Table
 	// Stored returns the promotions in the route's state. It does no I/O.
 	Stored func() []cutover.Promotion
 	// Selects reports whether the patterns of the route select a topic.
 	Selects func(topic string) bool
 	// Include returns route.topics.include.
 	Include func() []string
-	// StartAtTarget is true if partitions without a checkpoint resume by themselves.
-	StartAtTarget bool
 }
 
 // Lineage reads and writes the promotions in the lineage records of one direction. It is safe for concurrent use.
@@ -53,37 +44,17 @@ type Lineage struct {
 // NewLineage returns a Lineage. It does no I/O.
 func NewLineage(deps Deps) *Lineage { return &Lineage{deps: deps} }
 
+// Renew is like Record, but succeeds if the principal may not use the lineage records.
+func (l *Lineage) Renew(ctx context.Context) error { return ignoreDenial(l.Record(ctx)) }
+
 // Record adds all promotions in the route's state to the lineage records.
-func (l *Lineage) Record(ctx context.Context) error { return l.record(ctx, nil) }
-
-// Renew is like Record. It also records the topics that the route selects and that a route which no longer exists has
-// promoted. Otherwise a renamed route would mirror those topics again after the loss of the state.
-func (l *Lineage) Renew(ctx context.Context) (err error) {
-	var inherited []cutover.Promotion
-	if l.deps.Owners != nil {
-		var others map[string]ownership.Other
-		others, err = l.deps.Owners.Others(ctx, l.deps.Topics.TargetName)
-		for topic, o := range others {
-			if o.Gone && o.Promoted && l.deps.Selects(topic) {
-				inherited = append(inherited, cutover.Promotion{Topic: topic, TargetTopic: l.deps.Topics.TargetName(topic)})
-			}
-		}
-	}
-
-	// The route's own promotions must not expire while the owner records are unreadable.
-	return errors.Join(err, ignoreDenial(l.record(ctx, inherited)))
-}
-
-// record adds the route's own promotions and the inherited ones to the lineage records.
-func (l *Lineage) record(ctx context.Context, inherited []cutover.Promotion) error {
-	if len(l.deps.Stored())+len(inherited) == 0 {
+func (l *Lineage) Record(ctx context.Context) error {
+	if len(l.deps.Stored()) == 0 {
 		return nil
 	}
-
 	source := l.sourceID(ctx)
 	return l.change(ctx, func(stored map[string]string) map[string]string {
-		current := l.deps.Stored() // again under the lock, because a failback may have ended a promotion
-		all := slices.Concat(inherited, current)
+		all := l.deps.Stored() // again under the lock, because a failback may have ended a promotion
 		changed := map[string]string{}
 		for i := range all {
 			target := all[i].TargetTopic
@@ -169,18 +140,6 @@ func (l *Lineage) All(ctx context.Context) (map[string]lineage.Promotion, error)
 // Promoted returns the source topics whose promotion has not ended according to the route's lineage records.
 func (l *Lineage) Promoted(ctx context.Context) (topics []string, err error) {
 	promotions, err := l.read(ctx, l.group())
-	denied := err != nil && ignoreDenial(err) == nil
-	if denied && l.deps.StartAtTarget {
-		l.deps.Events.Emit(events.Event{
-			Type:     events.LoopsUnseen,
-			Severity: events.Warning,
-			Reason:   err.Error(),
-			Message: "cannot read this route's offset metadata (group __causeway.*) on the target, " +
-				"so `--start target` also resumes topics that were " +
-				"promoted before the state was lost; " + controller.ExcludeRemedy,
-		})
-	}
-
 	for name, p := range promotions {
 		if !p.Ended {
 			topics = append(topics, name)

@@ -8,10 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/simulation"
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestCommandsCoverAllRoutes(t *testing.T) {
@@ -170,7 +168,7 @@ func TestStartLatestSkipsNothingOfATopicThatIsHandedOver(t *testing.T) {
 	})
 }
 
-func TestPromotionOutlastsARenameAndTheLossOfTheState(t *testing.T) {
+func TestPromotionOutlastsARename(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		const settings = ", source: a, target: b, start: target, topics: {include: [orders, clicks]}}"
 		d.a.create("orders", "clicks")
@@ -181,14 +179,6 @@ func TestPromotionOutlastsARenameAndTheLossOfTheState(t *testing.T) {
 		d.a.write("orders", "clicks")
 		d.startRoutes("{name: new" + settings)
 		d.awaitCondition(status.RouteConflict)
-		testkit.AwaitTrue(t, func() bool {
-			records, _ := d.b.Admin.FetchOffsets(t.Context(), lineage.Group("new"))
-			return len(lineage.Promoted(records["orders"][0].Metadata)) > 0
-		})
-
-		d.loseState()
-		d.startRoutes("{name: new" + settings)
-		d.awaitCondition(status.TopicMissing)
 		d.run("wait --topic clicks")
 		d.refused("restore --route new " + d.backup) // the backup has the old name
 		require.Equal(t, 4, d.b.count("orders"))

@@ -3,7 +3,6 @@ package controlplane
 import (
 	"context"
 
-	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
@@ -102,20 +101,17 @@ func (c *Controller) newTranslator() *translate.Translator {
 
 func (c *Controller) newLineage() *promotioncopy.Lineage {
 	return promotioncopy.NewLineage(promotioncopy.Deps{
-		Events: c.deps.Events,
 		Route:  c.file.RouteName(),
 		Source: c.deps.Source,
 		Target: c.deps.Target,
 		Store:  c.deps.Store,
 		Topics: c.topics,
-		Owners: c.deps.Owners,
 		Stored: func() []cutover.Promotion {
 			all, _ := c.cutovers.Promotions()
 			return all
 		},
-		Selects:       func(topic string) bool { return c.Selects(topic) },
-		Include:       c.reloaded.include,
-		StartAtTarget: c.file.Start == connector.StartTarget,
+		Selects: func(topic string) bool { return c.Selects(topic) },
+		Include: c.reloaded.include,
 	})
 }
 
