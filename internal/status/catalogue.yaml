@@ -2094,11 +2094,6 @@
   remedy: >-
     Do nothing, unless one of the clusters has lost records, for example in an unclean leader election. In that case, save
     the topic on {standby} with a consumer before the rebuild, because an export omits these records.
-- code: size_limit_lower
-  severity: warning
-  summary: "{standby} may reject large records that {active} has"
-  remedy: >-
-    If a partition halts for that reason, raise the config on {standby}.
 - code: topic_not_deleted
   severity: warning
   summary: "{standby} cannot delete topics"

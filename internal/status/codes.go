@@ -107,7 +107,6 @@ const (
 	StrandedUnrecoverable Code = "stranded_unrecoverable"
 	CopiesMayExpire       Code = "copies_may_expire"
 	CompactionAssumed     Code = "compaction_assumed"
-	SizeLimitLower        Code = "size_limit_lower"
 	TopicNotDeleted       Code = "topic_not_deleted"
 	RebuildImpossible     Code = "rebuild_impossible"
 	RebuildIncomplete     Code = "rebuild_incomplete"

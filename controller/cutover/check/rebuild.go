@@ -223,15 +223,10 @@ func CompactedAlike(standby, active map[string]string) bool {
 }
 
 // RebuiltConfigs warns if the records of a topic may not return to the standby, because the active cluster deletes them
-// earlier than the standby would, or because the standby rejects their size. The arguments are the effective configs.
+// earlier than the standby would. The arguments are the effective configs.
 func RebuiltConfigs(name string, standby, active map[string]string) (found finding.Set) {
 	for _, c := range topicconfig.Deleting(conflicts(standby, active)) {
 		found.AddTopic(finding.Warns.On(status.CopiesMayExpire), name, c.Key+"="+c.Value)
-	}
-	for _, c := range conflicts(active, standby) {
-		if c.Key == topicconfig.MaxMessageBytes {
-			found.AddTopic(finding.Warns.On(status.SizeLimitLower), name, c.Key+"="+c.Value)
-		}
 	}
 	return found
 }
