@@ -140,7 +140,7 @@ type ConfigSyncer interface {
 type TopicAdmin interface {
 	DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (map[string]admin.TopicSettings, map[string]error)
 	TryTopics(ctx context.Context, specs ...admin.TopicSpec) map[string]error
-	CreateTopicWithID(ctx context.Context, spec admin.TopicSpec) (route.TopicID, error)
+	CreateTopic(ctx context.Context, spec admin.TopicSpec) error
 	DeleteTopic(ctx context.Context, topic string) error
 }
 

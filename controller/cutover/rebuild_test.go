@@ -3,6 +3,7 @@ package cutover
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -229,42 +230,6 @@ func TestRebuildKeepsARecordThatIsWrittenAfterItsStart(t *testing.T) {
 	require.EqualValues(t, 6, a.logs().Of(orders()).End)
 }
 
-func TestRebuildKeepsAConfigThatIsSetAfterItsStart(t *testing.T) {
-	t.Parallel()
-	a := newPromotedPair(t)
-	operator := kadm.NewClient(kfaketest.NewClient(t, a.fake))
-	a.pair.reverse.wrote = sync.OnceFunc(func() { // the step "delete" stops the opposite direction
-		change := []kadm.AlterConfig{{Name: topicconfig.RetentionBytes, Value: new("1000000000")}}
-		_, err := operator.AlterTopicConfigs(t.Context(), change, "orders")
-		require.NoError(t, err)
-	})
-	a.pair.run(rebuildRequest(status.OnlyCopy).Options)
-
-	settings, failed := a.DescribeTopicSettings(t.Context(), nil, "orders")
-	require.Empty(t, failed)
-	require.True(t, a.logs().Empty("orders"))
-	require.Equal(t, "1000000000", settings["orders"].Overrides[topicconfig.RetentionBytes])
-}
-
-// growsNewTopics adds a third partition to each topic as soon as it is created.
-type growsNewTopics struct{ *oldSource }
-
-func (g growsNewTopics) CreateTopicWithID(ctx context.Context, spec admin.TopicSpec) (route.TopicID, error) {
-	id, err := g.Client.CreateTopicWithID(ctx, spec)
-	if err == nil {
-		_, err = g.CreatePartitions(ctx, spec.Name, 3)
-	}
-	return id, err
-}
-
-func TestRebuildIsNotBlockedByAChangeToItsNewTopic(t *testing.T) {
-	t.Parallel()
-	a := newPromotedPair(t)
-	a.pair.sourceAdmin = growsNewTopics{a}
-	a.pair.run(rebuildRequest(status.OnlyCopy).Options)
-	require.Len(t, a.logs().Partitions("orders"), 3)
-}
-
 func TestRebuildReportsSettingsThatTheClusterReplacesAtTheCreation(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*kmsg.CreateTopicsRequestTopic){
@@ -357,25 +322,32 @@ func TestRebuiltTopicHasItsOwnSettingsAfterEveryWrite(t *testing.T) {
 	}
 }
 
-func TestRebuildReplacesATopicThatABrokerHasCreatedAutomatically(t *testing.T) {
+func TestRebuildIsBlockedByATopicThatABrokerHasCreatedAutomatically(t *testing.T) {
 	t.Parallel()
-	for _, records := range []int{0, 1} {
-		a := newPromotedPair(t)
-		a.afterDelete = func() { a.pair.kill() }
-		_, survived := a.pair.lead(rebuildRequest(status.OnlyCopy))
-		require.False(t, survived)
-		a.afterDelete = func() {}
-		require.NoError(t, a.CreateTopic(t.Context(), admin.TopicSpec{Name: "orders", Partitions: 1, ReplicationFactor: 1}))
-		a.produce(4 * records) // the target has three records like these
+	a := newPromotedPair(t)
+	a.afterDelete = func() { a.pair.kill() }
+	_, survived := a.pair.lead(rebuildRequest(status.OnlyCopy))
+	require.False(t, survived)
+	a.afterDelete = func() {}
+	require.NoError(t, a.CreateTopic(t.Context(), admin.TopicSpec{Name: "orders", Partitions: 1, ReplicationFactor: 1}))
 
-		plan, _ := a.pair.lead(rebuildRequest(status.OnlyCopy))
-		if records > 0 {
-			require.Equal(t, planstate.Failed, plan.State)
-			plan, _ = a.pair.lead(rebuildRequest(status.StrandedRecords))
+	ctx, stop := context.WithCancel(t.Context())
+	defer a.pair.start(ctx).Wait()
+	defer stop()
+	latest := func() Plan {
+		plans, _ := a.pair.forward.manager.Plans(ctx)
+		if len(plans) == 0 {
+			return Plan{}
 		}
-		require.Equal(t, planstate.Done, plan.State, plan.Reason)
-		a.requireRebuilt(fmt.Sprint(records, " records"))
+		return plans[len(plans)-1]
 	}
+	testkit.AwaitTrue(t, func() bool {
+		return slices.ContainsFunc(latest().Blockers, func(f finding.Finding) bool { return f.Code == status.TopicSettingsLost })
+	}, "the plan does not report the other settings")
+
+	require.NoError(t, a.DeleteTopic(t.Context(), "orders"))
+	testkit.AwaitTrue(t, func() bool { return latest().State == planstate.Done }, "the plan has not finished")
+	a.requireRebuilt("after the operator has deleted the topic")
 }
 
 func TestRepeatedRebuildKeepsChangesToTheNewTopic(t *testing.T) {

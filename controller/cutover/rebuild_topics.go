@@ -11,7 +11,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -24,34 +23,18 @@ import (
 // partitions have leaders.
 const creationGrace = time.Minute
 
-// maxReplacements limits how often a leader deletes an empty topic that has other settings than its definition.
-const maxReplacements = 3
-
 // topicReplacer deletes the topics of one plan on the standby, and creates them again. The workers could create them too,
 // but they would use the settings of the active cluster. Its arguments and results have the names of the plan.
 type topicReplacer struct {
 	cfg     Config
 	standby adminCluster
 
-	replaced   map[string]int // has the topics whose creation was requested, with the number of replacements by finish
-	graceUntil time.Time      // the plan does not time out earlier
-
-	created map[string]route.TopicID // from the CreateTopics responses; the next attempt stores them
+	requested  map[string]bool // the topics whose creation was requested
+	graceUntil time.Time       // the plan does not time out earlier
 }
 
 func newTopicReplacer(cfg Config, standby adminCluster) *topicReplacer {
-	return &topicReplacer{cfg: cfg, standby: standby, replaced: map[string]int{}, created: map[string]route.TopicID{}}
-}
-
-// saved returns the stored definition of a topic, or nil. The result has the ID of the topic that this plan has created,
-// because an operator can change that topic before the plan has read its settings.
-func (r *topicReplacer) saved(rebuild *check.Rebuild, name string) *history.Definition {
-	saved := rebuild.Topics[name].Saved
-	if saved != nil && !r.created[name].IsZero() {
-		saved = new(*saved)
-		saved.Created = r.created[name]
-	}
-	return saved
+	return &topicReplacer{cfg: cfg, standby: standby, requested: map[string]bool{}}
 }
 
 // settingsLost is the rule for a topic that cannot be created from its definition.
@@ -104,7 +87,7 @@ func (r *topicReplacer) definitions(
 	names := rebuild.ToDelete()
 	found, failed := r.describe(ctx, rebuild, names)
 	for name, d := range found {
-		earlier := r.saved(rebuild, name)
+		earlier := rebuild.Topics[name].Saved
 		updated, ok := earlier.Updated(d)
 		if !ok {
 			problems.AddTopic(settingsLost(effect), name, earlier.DescribeChange(d))
@@ -137,23 +120,6 @@ func (r *topicReplacer) definitions(
 	return found, problems
 }
 
-// stillDefines reads the configs of a topic again, and reports whether a result of definitions is still valid. An
-// operator can change a config during the comparison, or while the preceding topics are replaced.
-func (r *topicReplacer) stillDefines(
-	ctx context.Context, rebuild *check.Rebuild, name string, definition *history.Definition,
-) bool {
-	if definition.Partitions == 0 { // the operator has accepted the loss of the settings
-		return true
-	}
-
-	found, _ := r.describe(ctx, rebuild, []string{name}) // the next attempt reports an error
-	if found[name] == nil {
-		return false
-	}
-	updated, _ := r.saved(rebuild, name).Updated(found[name])
-	return maps.Equal(definition.Configs, updated.Configs)
-}
-
 // newlyCreated returns the updated definitions of the deleted topics that exist again with their own settings, unless
 // their new IDs are already stored.
 func (r *topicReplacer) newlyCreated(ctx context.Context, rebuild *check.Rebuild) map[string]*history.Definition {
@@ -169,7 +135,7 @@ func (r *topicReplacer) newlyCreated(ctx context.Context, rebuild *check.Rebuild
 	created := map[string]*history.Definition{}
 	present, _ := r.describe(ctx, rebuild, names) // definitions and finish report the errors
 	for name, now := range present {
-		if updated, _ := r.saved(rebuild, name).Updated(now); updated.Created == now.ID {
+		if updated, _ := rebuild.Topics[name].Saved.Updated(now); updated.Created == now.ID {
 			created[name] = updated
 		}
 	}
@@ -185,7 +151,6 @@ func (r *topicReplacer) replace(
 		found.AddTopic(finding.Delays.On(status.TopicNotDeleted), name, err.Error())
 		return found
 	}
-	delete(r.created, name)
 	return r.create(ctx, name, onStandby, definition)
 }
 
@@ -193,18 +158,14 @@ func (r *topicReplacer) replace(
 func (r *topicReplacer) create(
 	ctx context.Context, name, onStandby string, definition *history.Definition,
 ) (found finding.Set) {
-	if _, requested := r.replaced[name]; !requested {
-		r.replaced[name] = 0
+	if !r.requested[name] {
+		r.requested[name] = true
 		r.graceUntil = time.Now().Add(creationGrace)
 	}
 	if definition.Partitions == 0 {
 		return nil
 	}
-	id, err := r.standby.admin.CreateTopicWithID(ctx, definition.Spec(onStandby))
-	if !id.IsZero() { // after stale metadata, a repeated request finds that the topic exists
-		r.created[name] = id
-	}
-	if err != nil {
+	if err := r.standby.admin.CreateTopic(ctx, definition.Spec(onStandby)); err != nil {
 		found.AddTopic(settingsLost(finding.Delays), name, fmt.Sprintf("%s: %v", definition, err))
 	}
 	return found
@@ -214,7 +175,7 @@ func (r *topicReplacer) create(
 func alreadyDeleted(rebuild *check.Rebuild) (missing, existing []string) {
 	for _, name := range rebuild.Names() {
 		switch topic := rebuild.Topics[name]; {
-		case !topic.MayDelete: // finish may delete an empty topic
+		case !topic.MayDelete:
 		case topic.Saved == nil || topic.Saved.Partitions == 0 || !rebuild.Standby.Empty(topic.OnStandby):
 		case rebuild.Standby.Missing(route.Partition{Topic: topic.OnStandby}):
 			missing = append(missing, name)
@@ -231,10 +192,10 @@ func (r *topicReplacer) previewFinish(ctx context.Context, rebuild *check.Rebuil
 	missing, existing := alreadyDeleted(rebuild)
 	present, failed := r.describe(ctx, rebuild, existing)
 	for _, name := range existing {
-		switch saved := r.saved(rebuild, name); {
+		switch saved := rebuild.Topics[name].Saved; {
 		case failed[name] != nil:
 			found.AddTopic(rule, name, failed[name].Error())
-		case !saved.Matches(present[name]) && !present[name].MayBeAutomatic():
+		case !saved.Matches(present[name]):
 			found.AddTopic(rule, name, saved.DescribeChange(present[name]))
 		}
 	}
@@ -255,11 +216,10 @@ func (r *topicReplacer) previewFinish(ctx context.Context, rebuild *check.Rebuil
 	return found
 }
 
-// finish completes the topics that the rebuild has deleted. A client can have made a broker create such a topic with
-// the default settings. It is then replaced while it is empty, because no config changes a replication factor. A topic
-// with configs of its own is the work of an operator. finish returns errReplacing if it has sent a request.
+// finish completes the topics that the rebuild has deleted. It reports a topic that exists with other settings, for
+// example because a client has made a broker create it. It returns errReplacing if it has sent a request.
 func (r *topicReplacer) finish(
-	ctx context.Context, rebuild *check.Rebuild, records offsets.Table[topicconfig.Record], lossAccepted bool,
+	ctx context.Context, rebuild *check.Rebuild, records offsets.Table[topicconfig.Record],
 ) (found finding.Set, unfinished error) {
 	missing, existing := alreadyDeleted(rebuild)
 	for _, name := range missing {
@@ -274,20 +234,13 @@ func (r *topicReplacer) finish(
 	created := map[string]string{} // by the name on the standby
 	for _, name := range existing {
 		onStandby := rebuild.Topics[name].OnStandby
-		switch saved := r.saved(rebuild, name); {
+		switch saved := rebuild.Topics[name].Saved; {
 		case failed[name] != nil:
 			found.AddTopic(settingsLost(finding.Delays), name, failed[name].Error())
 		case saved.Matches(present[name]):
 			created[onStandby] = name
-		case !present[name].MayBeAutomatic(), r.replaced[name] >= maxReplacements, lossAccepted:
-			found.AddTopic(settingsLost(finding.Delays), name, saved.DescribeChange(present[name]))
 		default:
-			r.replaced[name]++
-			backoff.Sleep(ctx, r.cfg.Quiet) // a producer that has caused the creation is about to write
-			if r.standby.logs(ctx, onStandby).Empty(onStandby) {
-				found = append(found, r.replace(ctx, name, onStandby, saved)...)
-			}
-			unfinished = errReplacing
+			found.AddTopic(settingsLost(finding.Delays), name, saved.DescribeChange(present[name]))
 		}
 	}
 

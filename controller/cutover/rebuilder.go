@@ -317,11 +317,11 @@ func (r *rebuilder) replace(ctx context.Context) error {
 	if err := r.stopWorkers(ctx); err != nil {
 		return err
 	}
-	// If the plan ends early, the next plan must distinguish the new topics from those that a broker has created.
+	// If the plan ends early, the next plan must distinguish the new topics from those that someone else has created.
 	if err := r.storeDefinitions(ctx, try.memory.replacer.newlyCreated(ctx, r.Rebuild)); err != nil {
 		return err
 	}
-	found, err := try.memory.replacer.finish(ctx, r.Rebuild, r.copying.topicRecords(), try.accepts(status.TopicSettingsLost))
+	found, err := try.memory.replacer.finish(ctx, r.Rebuild, r.copying.topicRecords())
 	try.add(found)
 	if err != nil {
 		return err
@@ -392,8 +392,7 @@ func (r *rebuilder) deleteCompared(ctx context.Context, definitions map[string]*
 	}
 	unfinished := errReplacing // the next attempt checks the result
 	for _, name := range r.ToDelete() {
-		sameConfigs := try.memory.replacer.stillDefines(ctx, r.Rebuild, name, definitions[name])
-		if sameConfigs && r.unchangedSince(ctx, r.Topics[name], byTopic[name]) {
+		if r.unchangedSince(ctx, r.Topics[name], byTopic[name]) {
 			try.add(try.memory.replacer.replace(ctx, name, r.Topics[name].OnStandby, definitions[name]))
 		} else {
 			unfinished = errChanged

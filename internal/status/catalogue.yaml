@@ -1980,7 +1980,9 @@
   severity: error
   summary: the rebuild cannot create topics again with their own settings
   remedy: >-
-    Resolve the cause. If you accept this blocker, the topics may get other partitions, replication factors and configs.
+    Resolve the cause. If a client has created the topic on {standby} since the rebuild deleted it, stop that client, save
+    any records that you need, and delete the topic again.
+    If you accept this blocker, the topics may get other partitions, replication factors and configs.
 - code: partitions_added
   severity: warning
   summary: mirroring back adds partitions to topics, which cannot be undone

@@ -58,6 +58,7 @@
 // `reverse` is `promote --reverse`, and `rebuild` is `failback --rebuild`. The step `during 2s`
 // postpones the next fault or application step until 2 s after the start of the next cutover command, and
 // `at after-drain 1ms` until that step of the cutover has finished. The step `lag` delays the mirror's writes.
+// A postponed change of the standby's configs or partitions is omitted if the command may rebuild a topic.
 //
 // The operator names the destination with --to. The step `repeat` runs the latest cutover command again, unless another
 // step has given it something to do. It must start no plan and exit with 0. With `without-to`, a repeated move to b must

@@ -274,7 +274,9 @@ func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
 	defer e.mu.Unlock()
 	switch request := request.(type) {
 	case *kmsg.CreateTopicsRequest:
-		return e.observeCreationLocked(request, body)
+		for _, t := range request.Topics {
+			e.refreshLocked(t.Topic, max(int(t.ReplicationFactor), 1))
+		}
 	case *kmsg.CreatePartitionsRequest, *kmsg.DeleteTopicsRequest, *kmsg.IncrementalAlterConfigsRequest, *kmsg.AlterConfigsRequest:
 		for topic := range e.ids {
 			e.refreshLocked(topic, 1)
@@ -300,24 +302,6 @@ func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
 		return response
 	}
 	return nil
-}
-
-// observeCreationLocked returns kfake's response with the replication factors that withOneReplica has replaced.
-func (e *embedded) observeCreationLocked(request *kmsg.CreateTopicsRequest, body []byte) kmsg.Response {
-	factors := map[string]int16{}
-	for _, t := range request.Topics {
-		factors[t.Topic] = max(t.ReplicationFactor, 1)
-		e.refreshLocked(t.Topic, int(factors[t.Topic]))
-	}
-
-	response := &kmsg.CreateTopicsResponse{Version: request.Version}
-	_ = response.ReadFrom(body) // kfake has encoded it
-	for i := range response.Topics {
-		if t := &response.Topics[i]; t.ErrorCode == 0 {
-			t.ReplicationFactor = factors[t.Topic]
-		}
-	}
-	return response
 }
 
 // addBrokers reports a broker for each replica, with the address of the only real one. A rebuild needs enough live brokers.

@@ -277,20 +277,6 @@ func exemptions() []exemption {
 			applies: func(_ *world, f flaw) bool { return f.during.end.Sub(f.during.start) <= raceWindow },
 		},
 		{
-			name:    "setting-just-before-deletion",
-			classes: "setting-destroyed",
-			scope:   "the configs and partitions that a topic got within the raceWindow before a rebuild deleted it",
-			limit:   "reference/acls.md#irreversible-operations",
-			applies: func(_ *world, f flaw) bool { return f.topic.definitions[f.site].racedWithDeletion(f.topic.on[f.site]) },
-		},
-		{
-			name:    "earlier-settings",
-			classes: "settings-replaced",
-			scope:   "a topic that was recreated without configs between an unfinished rebuild and the next one",
-			limit:   "reference/acls.md#irreversible-operations",
-			applies: func(_ *world, f flaw) bool { return f.topic.earlierDefinition(f.site) != nil },
-		},
-		{
 			name:    "deletion-like-retention",
 			classes: hidingClasses,
 			scope:   "the deleted copies under retention.bytes, or within clockSkew of retention.ms or older",

@@ -11,7 +11,7 @@ import (
 )
 
 // raceWindow is the time between a comparison of the clusters and the deletion that it allows. Kafka cannot do both in one
-// request, so Causeway cannot protect a record that becomes the only copy within that time, or a new setting.
+// request, so Causeway cannot protect a record that becomes the only copy within that time.
 const raceWindow = 50 * time.Millisecond
 
 // possessions is what the clusters hold of one topic.
@@ -24,8 +24,6 @@ type possessions struct {
 	compactedIDs map[[16]byte]bool // the topics that were compacted when they were last read
 	// removedOn is the cluster from which the scenario itself has removed records since the last read, or nil.
 	removedOn *site
-	// storedDefinitions has the definitions that an unfinished rebuild may have stored, oldest first.
-	storedDefinitions map[*site][]storedDefinition
 }
 
 func newPossessions() possessions {
@@ -36,8 +34,6 @@ func newPossessions() possessions {
 		deletions:    map[copyID]deletion{},
 		erased:       map[copyID]bool{},
 		compactedIDs: map[[16]byte]bool{},
-
-		storedDefinitions: map[*site][]storedDefinition{},
 	}
 }
 
@@ -69,115 +65,6 @@ type storedCopy struct {
 type definition struct {
 	partitions, replicas int
 	configs              map[string]string // the topic-level configs; nil if the mirror has created the topic
-	id                   [16]byte          // the topic ID at the last read
-
-	// beforeRace is the definition of the topic racedID before a step within a rebuild. It is kept beyond the raceWindow
-	// only if that topic was deleted by then.
-	beforeRace *definition
-	racedID    [16]byte
-}
-
-// beginRace sets beforeRace.
-func (t *topic) beginRace() {
-	for s, own := range t.definitions {
-		if own != nil && t.on[s].exists() {
-			own.beforeRace = &definition{partitions: own.partitions, configs: maps.Clone(own.configs)}
-			own.racedID = t.on[s].id
-		}
-	}
-}
-
-// endRace follows the read that ends the raceWindow.
-func (t *topic) endRace() {
-	for s, own := range t.definitions {
-		if own != nil && t.on[s].exists() {
-			own.beforeRace = nil
-		}
-	}
-}
-
-// racedWithDeletion reports whether the topic was deleted within the raceWindow after a step.
-func (d *definition) racedWithDeletion(now *replica) bool {
-	return d.beforeRace != nil && now.id != d.racedID
-}
-
-// dropLateChanges forgets the changes that a topic has lost because it was deleted within the raceWindow.
-func (d *definition) dropLateChanges(now *replica) {
-	if now.partitionCount == d.beforeRace.partitions {
-		d.partitions = now.partitionCount
-	}
-	for key := range d.configs {
-		if earlier := d.beforeRace.configs[key]; now.topicConfigs[key] == earlier {
-			d.configs[key] = earlier
-		}
-	}
-	maps.DeleteFunc(d.configs, func(_, value string) bool { return value == "" })
-}
-
-// storedDefinition is a copy of a definition at the time of a rebuild.
-type storedDefinition struct {
-	definition
-
-	origin *definition
-}
-
-// replaces reports whether the next rebuild uses d instead of the present definition. A topic that the scenario has
-// recreated without configs cannot be distinguished from one that a broker has created automatically (ADR 43).
-func (d storedDefinition) replaces(present *definition) bool {
-	return d.origin != present && present.configs != nil && len(present.configs) == 0
-}
-
-func (d *definition) matches(now *replica) bool {
-	for key, value := range d.configs {
-		if now.topicConfigs[key] != value {
-			return false
-		}
-	}
-	return now.replicas == d.replicas && now.partitionCount >= d.partitions
-}
-
-// noteStoredDefinition notes that a rebuild may have stored the present definition.
-func (t *topic) noteStoredDefinition(s *site) {
-	own := t.definitions[s]
-	if own == nil || slices.ContainsFunc(t.storedDefinitions[s], func(d storedDefinition) bool { return d.replaces(own) }) {
-		return
-	}
-	copied := definition{partitions: own.partitions, replicas: own.replicas, configs: maps.Clone(own.configs)}
-	t.storedDefinitions[s] = append(t.storedDefinitions[s], storedDefinition{definition: copied, origin: own})
-}
-
-// earlierDefinition returns the definition that a rebuild has used instead of the present one, or nil.
-func (t *topic) earlierDefinition(s *site) *definition {
-	for _, stored := range slices.Backward(t.storedDefinitions[s]) {
-		if stored.replaces(t.definitions[s]) && stored.matches(t.on[s]) {
-			return &stored.definition
-		}
-	}
-	return nil
-}
-
-// followRebuiltDefinition updates the definition of a topic that Causeway has deleted since the last read.
-func (w *world) followRebuiltDefinition(t *topic, s *site) {
-	own := t.definitions[s]
-	now := t.on[s]
-	if own == nil || own.id == [16]byte{} || own.id == now.id {
-		return
-	}
-
-	if now.exists() {
-		at := flaw{topic: t, site: s}
-		if !own.matches(now) && w.exempt("setting-destroyed", at) {
-			own.dropLateChanges(now)
-		}
-		if own.racedWithDeletion(now) {
-			own.beforeRace = nil
-		}
-		if w.exempt("settings-replaced", at) {
-			*own = *t.earlierDefinition(s)
-		}
-		delete(t.storedDefinitions, s)
-	}
-	t.noteStoredDefinition(s)
 }
 
 type setting struct{ key, value string }
@@ -382,7 +269,6 @@ func (h holding) isUniqueIn(t *topic, listed uniqueRange) bool {
 
 // checkDefinition checks that a topic has kept its settings on a cluster, also if Causeway has deleted it in between.
 func (w *world) checkDefinition(t *topic, s *site) {
-	w.followRebuiltDefinition(t, s)
 	now := t.on[s]
 	if !now.exists() {
 		return
@@ -394,7 +280,6 @@ func (w *world) checkDefinition(t *topic, s *site) {
 	t.compactedIDs[now.id] = now.hasPolicy("compact")
 
 	own := t.definitions[s]
-	own.id = now.id
 	inUse := s == t.active && !t.moving && !w.racing
 	if now.partitionCount < own.partitions || now.partitionCount > own.partitions && (inUse || w.has("modulo")) {
 		w.violate(10, "partitions-changed", t, "%s had %d partitions, and has %d", s.name, own.partitions, now.partitionCount)

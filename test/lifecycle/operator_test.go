@@ -304,6 +304,9 @@ func (w *world) mustSucceed(kind string, s selection) bool {
 
 // attempt runs a cutover command once, with the postponed step in it.
 func (w *world) attempt(kind string, s selection, accept []string, synced bool) (result cutoverResult) {
+	if mayRebuild(kind) && w.postponed.changesStandbySettings() { // docs/concepts/limits.md excludes that
+		w.clearPostponed()
+	}
 	if !w.moving() { // otherwise the previous command continues on the server
 		w.givenUp = nil
 	}
@@ -453,15 +456,9 @@ func (w *world) race(kind string, st step) {
 		return
 	}
 	w.read(false)
-	for _, t := range w.topics {
-		t.beginRace()
-	}
 	w.perform(st)
 	time.Sleep(raceWindow)
 	w.read(false)
-	for _, t := range w.topics {
-		t.endRace()
-	}
 }
 
 // pendingCutover describes the latest cutover command.
@@ -513,9 +510,6 @@ func (w *world) learnCutovers() {
 			case slices.Contains(c.remaining, t.name):
 				if before := t.beforeMove; before != nil && before[t.active.other].id != t.on[t.active.other].id {
 					t.note("emptied", t.active.other)
-				}
-				if mayRebuild(c.kind) {
-					t.noteStoredDefinition(t.active.other)
 				}
 				// The command has not printed the notice if it was interrupted, or has lost its server.
 				announced := c.stopped && t.phase == mirroring && c.kind != failback
@@ -591,7 +585,6 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
 		t.stopped = false
-		clear(t.storedDefinitions)
 		t.noteFirstCopy(c)
 	}
 	t.onlyByPattern = t.onlyByPattern && t.phase != mirroring && !slices.Contains(c.topics, t.name)

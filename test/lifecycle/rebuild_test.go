@@ -143,7 +143,6 @@ func (w *world) noteRebuilt(t *topic, c *cutover) {
 	}
 	forgetPurged(t)
 	w.forgetLostCopies(t)
-	clear(t.storedDefinitions)
 	t.stopped = false
 	t.shifted = false
 	t.copiedBack = t.copiedBack || t.active == w.sites[1]

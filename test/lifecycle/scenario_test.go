@@ -14,6 +14,11 @@ type step []string
 // postpones reports whether the step moves the next one into a cutover.
 func (st step) postpones() bool { return st[0] == "during" || st[0] == "at" }
 
+// changesStandbySettings reports whether a step changes the configs or the partitions of a topic on its standby.
+func (st step) changesStandbySettings() bool {
+	return len(st) > 2 && slices.Contains([]string{"configure", "grow", "recreate"}, st[0]) && st[2] == "standby"
+}
+
 // scenario is everything that a run needs. Its text is "OPTION...; STEP; STEP...".
 type scenario struct {
 	options []string

@@ -26,7 +26,7 @@ type Definition struct {
 	Record topicconfig.Record `json:"record,omitzero"`
 	// Copies holds the offsets of the copies that have allowed the deletion, by partition. It is empty before that.
 	Copies []route.Range `json:"copies,omitempty"`
-	// Created is the ID of the new topic, if the rebuild has seen it with these settings, at its creation or later.
+	// Created is the ID of the new topic, if the rebuild has seen it with these settings.
 	Created route.TopicID `json:"created,omitzero"`
 
 	Effective map[string]string `json:"-"` // Configs with the defaults of the brokers; it is not stored
@@ -79,8 +79,6 @@ func (d *Definition) Updated(now *Definition) (updated *Definition, ok bool) {
 		updated.Copies = d.Copies
 		updated.Created = now.ID
 		return updated, true
-	case now.MayBeAutomatic():
-		return d, true
 	default:
 		return now, false
 	}
@@ -90,9 +88,6 @@ func (d *Definition) Updated(now *Definition) (updated *Definition, ok bool) {
 func (d *Definition) DescribeChange(now *Definition) string {
 	return fmt.Sprintf("it had %s, and now has %s", d, now)
 }
-
-// MayBeAutomatic reports whether a broker may have created the topic for a client (auto.create.topics.enable).
-func (d *Definition) MayBeAutomatic() bool { return len(d.Configs) == 0 }
 
 // ChangesTimestamps reports whether the topic would reject old records, or replace their timestamps.
 func (d *Definition) ChangesTimestamps() bool {

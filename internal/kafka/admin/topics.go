@@ -12,7 +12,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // TopicSpec is a topic to be created.
@@ -32,23 +31,10 @@ func (c *Client) CreateTopic(ctx context.Context, spec TopicSpec) error {
 	return c.CreateTopics(ctx, spec)[spec.Name]
 }
 
-// CreateTopicWithID is like CreateTopic, and returns the ID of the new topic. The ID is zero if the topic already
-// existed, if the cluster has no topic IDs (KIP-516), or if the response does not confirm the settings of spec.
-func (c *Client) CreateTopicWithID(ctx context.Context, spec TopicSpec) (route.TopicID, error) {
-	result := c.createTopics(ctx, "create topic", []TopicSpec{spec}, false)
-	return result.ids[spec.Name], result.failed[spec.Name]
-}
-
-// creation is the result of CreateTopics requests, by topic name.
-type creation struct {
-	ids    map[string]route.TopicID
-	failed map[string]error
-}
-
 // CreateTopics is like CreateTopic, but batches many topics into each request. It returns the errors by topic name. The
 // names must be unique.
 func (c *Client) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
-	return c.createTopics(ctx, "create topic", specs, false).failed
+	return c.createTopics(ctx, "create topic", specs, false)
 }
 
 // DeleteTopic starts the deletion of a topic. It succeeds if the topic does not exist.
@@ -72,8 +58,7 @@ const (
 
 func (c *Client) createTopics(
 	ctx context.Context, operation string, specs []TopicSpec, validateOnly bool,
-) creation {
-	ids := map[string]route.TopicID{}
+) map[string]error {
 	failed := map[string]error{}
 	for len(specs) > 0 {
 		details := map[string]*sarama.TopicDetail{}
@@ -87,22 +72,20 @@ func (c *Client) createTopics(
 			specs = specs[1:]
 		}
 
-		result, err := do(ctx, c, operation, func(s *session) (creation, error) {
+		topicErrs, err := do(ctx, c, operation, func(s *session) (map[string]error, error) {
 			return s.createTopics(details, validateOnly)
 		})
 		for name := range details {
 			switch {
 			case err != nil:
 				failed[name] = fmt.Errorf("topic %s: %w", name, err)
-			case result.failed[name] != nil:
+			case topicErrs[name] != nil:
 				failed[name] = fmt.Errorf("%s %s on %s: %w", operation, name, c.cfg.Label(),
-					withKafkaNames(c.denied(cluster.TopicACL("Create", name), result.failed[name])))
-			default:
-				ids[name] = result.ids[name]
+					withKafkaNames(c.denied(cluster.TopicACL("Create", name), topicErrs[name])))
 			}
 		}
 	}
-	return creation{ids: ids, failed: failed}
+	return failed
 }
 
 func (s TopicSpec) detail() *sarama.TopicDetail {
@@ -143,23 +126,22 @@ func (c *Client) createPartitions(
 	})
 }
 
-// createTopics sends one CreateTopics request and returns the results by topic. It bypasses sarama's ClusterAdmin, which
+// createTopics sends one CreateTopics request and returns the errors by topic. It bypasses sarama's ClusterAdmin, which
 // can create only one topic per request.
-func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateOnly bool) (creation, error) {
+func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateOnly bool) (map[string]error, error) {
 	controller, err := s.client.Controller()
 	if err != nil {
-		return creation{}, err
+		return nil, err
 	}
 	if err := s.adaptToBroker(controller, details); err != nil {
-		return creation{}, err
+		return nil, err
 	}
 
 	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details,
 		adminTimeout, validateOnly))
 	if err != nil {
-		return creation{}, err
+		return nil, err
 	}
-	ids := map[string]route.TopicID{}
 	failed := map[string]error{}
 	for name := range details {
 		switch reply := response.TopicErrors[name]; {
@@ -168,29 +150,12 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateO
 		case errors.Is(reply.Err, sarama.ErrNotController):
 			// NOT_CONTROLLER applies to the whole request. The retry uses a new sarama client, which finds the new
 			// controller.
-			return creation{}, reply
+			return nil, reply
 		case reply.Err != sarama.ErrNoError && !errors.Is(reply.Err, sarama.ErrTopicAlreadyExists):
 			failed[name] = reply
-		case reply.Err == sarama.ErrNoError && createdAsRequested(details[name], response.TopicResults[name]):
-			ids[name] = route.TopicID(response.TopicResults[name].TopicID)
 		}
 	}
-	return creation{ids: ids, failed: failed}, nil
-}
-
-// createdAsRequested reports whether a CreateTopics response confirms the requested settings (KIP-525). A managed service
-// or a proxy may replace a setting instead of rejecting the request. Further configs and replicas are allowed.
-func createdAsRequested(requested *sarama.TopicDetail, created *sarama.CreatableTopicResult) bool {
-	if created == nil {
-		return false
-	}
-	for key, value := range requested.ConfigEntries {
-		if config := created.Configs[key]; config == nil || config.Value == nil || *config.Value != *value {
-			return false
-		}
-	}
-	samePartitions := requested.NumPartitions == -1 || created.NumPartitions == requested.NumPartitions
-	return samePartitions && created.ReplicationFactor >= requested.ReplicationFactor
+	return failed, nil
 }
 
 // hasPartitions polls until the topic has at least the given number of partitions. It returns false if the time limit
@@ -210,7 +175,7 @@ func (s *session) hasPartitions(ctx context.Context, topic string, count int32, 
 
 // TryTopics checks whether CreateTopics would succeed, without creating anything (KIP-4, validate only).
 func (c *Client) TryTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
-	return c.createTopics(ctx, "try to create topic", specs, true).failed
+	return c.createTopics(ctx, "try to create topic", specs, true)
 }
 
 // adaptToBroker prepares a CreateTopics request for an old controller. Before version 4 of the request (Kafka 2.4,
