@@ -10,7 +10,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // lineageTimeout limits the wait for a group coordinator, which a comparison does not otherwise need.
@@ -71,25 +70,6 @@ func (v *verification) mergedPartitions(t handler.Topic, sourceCount, targetCoun
 			merged, sourceCount, t.Source))
 	}
 	return merged
-}
-
-// withoutRivals returns the source topics of one target topic. If rules give that name to several topics by accident, the
-// mirror copies only one of them, which the lineage records name. The others are removed from topics, and reported.
-func withoutRivals(sources []string, hops []lineage.Hop, topics map[string]handler.Topic, found *Result) []string {
-	copied := slices.DeleteFunc(slices.Clone(sources), func(name string) bool {
-		return !slices.ContainsFunc(hops, func(hop lineage.Hop) bool { return hop.Topic == name })
-	})
-	if len(sources) < 2 || len(copied) != 1 || topics[copied[0]].Merged {
-		return sources
-	}
-	for _, name := range sources {
-		if name != copied[0] {
-			reason := selection.CollisionReason(copied[0], topics[name].Target)
-			found.NotCompared = append(found.NotCompared, "topic "+name+" is not mirrored, because "+reason)
-			delete(topics, name)
-		}
-	}
-	return copied
 }
 
 // possibleCauses returns the warnings for a difference that a fan-in or an earlier mirror may have caused, although

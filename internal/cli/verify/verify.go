@@ -406,7 +406,7 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 	v.checkSelection(ctx, source, &found)
 	target.readLineage(ctx)
 	for _, shared := range slices.Sorted(maps.Keys(sharing)) {
-		sources := withoutRivals(sharing[shared], target.hops[shared], topics, &found)
+		sources := sharing[shared]
 		_, exists := target.partitions[shared]
 		fanIn := target.fanIn(shared)
 		switch {
