@@ -28,7 +28,7 @@ type Inspector struct {
 	ReadTimeout    time.Duration
 	// SyncsGroup reports whether group sync selects a group.
 	SyncsGroup func(group string) bool
-	// MayHaveOldCopy reports whether the route may have mirrored a topic earlier. It does no I/O.
+	// MayHaveOldCopy reports whether the route may have copied any records of a topic. It does no I/O.
 	MayHaveOldCopy func(topic string) bool
 	// Ignored returns the entries of route.readiness.ignore.
 	Ignored func() []status.Ignore

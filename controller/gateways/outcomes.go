@@ -184,8 +184,8 @@ func (o *outcome) needsOldCluster(code status.Code) finding.Rule {
 }
 
 // checkTopics checks that the standby has the topics of the client. Any client can use a topic that was never mirrored,
-// so a failover only warns of that. A changed topic or an old copy blocks a failover too. Their offsets are not compared,
-// so a consumer could skip records without an error.
+// so a failover only warns of that. A changed topic blocks a failover too, and so does a copy that is not part of the plan.
+// Their offsets are not compared, so a consumer could skip records without an error.
 func (o *outcome) checkTopics(changed map[string]string) {
 	rule := finding.Refuses.On(status.TopicNotMoved).UnlessAccepted()
 	if o.all.view.Hold != nil {
@@ -202,7 +202,7 @@ func (o *outcome) checkTopics(changed map[string]string) {
 		case o.all.cutover.Forced && !o.all.cutover.mayHaveOldCopy(name):
 			o.block(finding.Warns.On(rule.Code), status.ScopeTopic, name, needsRestart, "Topic "+name+" has no copy.")
 		default:
-			o.block(rule, status.ScopeTopic, name, needsRestart, "Topic "+name+" is not mirrored.")
+			o.block(rule, status.ScopeTopic, name, needsRestart, "Topic "+name+" does not move with the cutover.")
 		}
 	}
 }

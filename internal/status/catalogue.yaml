@@ -1825,14 +1825,15 @@
     seconds to store a write can also cause this finding while the clients are paused; retry the switch in that case.
 - code: topic_not_moved
   severity: info
-  summary: clients of gateways use topics that are not mirrored with the same name and partitions
+  summary: clients of gateways use topics that have no standby with the same name and partitions
   remedy: >-
     Add the topics to `route.topics.include`, or connect these clients to their cluster directly.
+    The clients of a copy-only topic must connect directly, because its consumers could skip records on the other cluster.
     If the standby has more partitions, add them on the active cluster too.
     After a failover, create missing topics, and restart their clients.
   details: >-
-    A failover only warns of a topic that is not mirrored. A mirrored topic with another name or other partitions blocks
-    it, which the status shows as `failover_blocked`.
+    A failover only warns of a topic that is not mirrored. A copy-only topic, or a mirrored topic with another name or
+    other partitions, blocks it, which the status shows as `failover_blocked`.
   failover: not ready
   ignorable: true
   of_topics: true

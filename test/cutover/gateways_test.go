@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/simulation"
@@ -237,7 +239,7 @@ func TestCommandsOfARefusedUndoMoveTheClientsBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, w *world) {
-				w.route = "preserve_offsets: true"
+				w.route = preserveOffsets
 				m := w.runWithStateOnStandby()
 				g := w.proxy(1, true, m).writesTo(w.a)
 				m.caughtUp()
@@ -255,6 +257,55 @@ func TestCommandsOfARefusedUndoMoveTheClientsBack(t *testing.T) {
 				g.writesTo(w.a)
 				w.b.AwaitValues("orders", w.a.Values("orders"))
 				require.Len(t, w.a.Values("orders"), 3)
+			})
+		})
+	}
+}
+
+func TestClientsReturnAfterAFalseAlarmWithStrandedRecords(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = preserveOffsets
+		m := w.runWithStateOnStandby()
+		g := w.proxy(1, true, m).writesTo(w.a)
+		m.caughtUp()
+		m.succeed("topics", "pause", "orders")
+		g.writesTo(w.a)
+		stranded := w.a.Values("orders")[1:]
+		m.complete(accepting(cutover.Failover, status.SourceReachable))
+		require.Equal(t, 1, m.count(events.ClientsSwitched))
+		g.writesTo(w.b)
+
+		file := filepath.Join(t.TempDir(), "stranded.jsonl")
+		m.failBackAsInTheGuide(file)
+		require.Equal(t, stranded, valuesInExport(t, file))
+		m.succeed("promote", "--reverse", "--to", "a", "--yes")
+		w.a.Reconnect()
+		g.writesTo(w.a)
+		w.b.AwaitValues("orders", w.a.Values("orders"))
+	})
+}
+
+// The positions of a consumer refer to other records in a copy-only topic, so the consumer could skip records there.
+func TestConsumerOfACopyOnlyTopicBlocksASwitch(t *testing.T) {
+	for name, move := range map[string]request{
+		"promote":  {Kind: cutover.Promote},
+		"failover": accepting(cutover.Failover, status.SourceReachable),
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.topics = "include: [orders, logs], rules: [{match: logs, shared: true}]"
+				w.a.create("logs", 1)
+				w.a.produce("logs", 2)
+				m, g := w.withGateway()
+
+				g.serves(clientswitch.Client{Consumes: []string{"logs", "orders"}})
+				m.refuses(status.TopicNotMoved, move)
+				m.awaitCondition(status.FailoverBlocked, true)
+
+				g.serves(clientswitch.Client{Consumes: []string{"orders"}})
+				m.awaitCondition(status.FailoverBlocked, false)
+				require.Contains(t, codes(m.complete(move).Warnings), status.CopyOnly)
+				require.NotContains(t, g.forwardsTo("b", 1).Topics, "logs")
 			})
 		})
 	}
