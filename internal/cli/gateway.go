@@ -105,7 +105,6 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 		}
 		defer store.Close()
 		deps.State = store
-		deps.StateDir = settings.State
 	} else if deps.Report != nil {
 		deps.Log.Warn("without --state, the gateway cannot start while the mirror or the standby is down")
 	}

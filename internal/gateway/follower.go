@@ -58,8 +58,6 @@ type follower struct {
 	reports    int64
 	surveySent *clientswitch.Survey
 	abandoned  string // a plan that the gateway no longer follows
-	// awaitsLeader is true while the stored directive must not be applied; see checkStored.
-	awaitsLeader bool
 
 	brokers liveness
 }
@@ -75,7 +73,7 @@ func newFollower(g *Gateway, deps Deps) *follower {
 		target:       side{Config: g.cfg.Follow.Target},
 		held:         purgatory.New[struct{}]("gateway", deps.Route, deps.Reg),
 		surveyWanted: make(chan struct{}, 1),
-		directory:    stateDirectory{store: deps.State, path: deps.StateDir},
+		directory:    stateDirectory{store: deps.State},
 	}
 }
 
@@ -120,21 +118,13 @@ func (f *follower) load(ctx context.Context, address string) error {
 	return nil
 }
 
-// checkStored sets f.awaitsLeader if the state directory has missed a write, or cannot be written. An operator can switch
-// without a gateway whose disk has failed, so its stored directive may name the old cluster. The directive is still kept,
-// because it also protects against a leader that has lost its state.
+// checkStored discards the stored directive if the state directory cannot be written. An operator can switch without a
+// gateway whose disk has failed, so that directive may name the old cluster.
 func (f *follower) checkStored(ctx context.Context) {
-	err := f.save(ctx)
-	switch {
-	case err != nil:
+	if err := f.save(ctx); err != nil {
 		f.log.Error("failed to write --state, so the gateway forwards nothing until it reaches the leader; "+repairDisk, "error", err)
-	case f.directory.isOutdated():
-		f.log.Warn("an earlier write to --state has failed, so the gateway forwards nothing until it reaches the leader")
-	default:
-		return
+		f.state.Directive = nil
 	}
-	f.awaitsLeader = true
-	f.unsaved = true
 }
 
 const repairDisk = "repair the disk, and restart the gateway; delete --state first if there was a cutover since the disk failed"
@@ -217,7 +207,7 @@ func (f *follower) ready() error {
 
 func (f *follower) logFailure(err error) {
 	switch d := f.state.Directive; {
-	case d == nil || f.awaitsLeader:
+	case d == nil:
 		f.log.Error(waitsForLeader+"; retrying", "error", err)
 	case f.current.Load() == nil:
 		f.log.Warn("failed to get the active cluster, so the gateway uses the one in --state; stop the gateway if that directory "+
@@ -288,7 +278,6 @@ func (f *follower) inProgress(report *clientswitch.Report) bool {
 func (f *follower) accept(ctx context.Context, directive *clientswitch.Directive) error {
 	old := f.state.Directive
 	f.identity.Restore = nil
-	f.awaitsLeader = false
 	if old != nil && directive.Generation == old.Generation {
 		directive.Switch = old.Switch
 	}
@@ -319,7 +308,6 @@ func (f *follower) saveIfDue(ctx context.Context) {
 	}
 
 	f.unsaved = f.save(ctx) != nil
-	f.directory.markOutdated(f.unsaved)
 	if f.unsaved && !failedBefore && ctx.Err() == nil {
 		f.log.Error("failed to write --state, so the gateway cannot confirm a cutover; "+repairDisk, "error", f.saveErr)
 	}
@@ -329,7 +317,7 @@ func (f *follower) saveIfDue(ctx context.Context) {
 func (f *follower) apply(silence time.Duration) {
 	directive := f.state.Directive
 	gen := f.current.Load()
-	if directive == nil || f.awaitsLeader {
+	if directive == nil {
 		return
 	}
 	old := &policy{directive: &clientswitch.Directive{}}

@@ -29,8 +29,6 @@ type Deps struct {
 	Report func(ctx context.Context, route string, r *clientswitch.Report) (*clientswitch.Directive, error)
 	// State lets a gateway that follows a route start without the API. It may be nil.
 	State kv.Store
-	// StateDir is the directory of State, or "".
-	StateDir string
 }
 
 // Gateway exposes a Kafka cluster on one host.

@@ -5,8 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
@@ -39,34 +37,9 @@ type stateRecord struct {
 // size limit of a value. It is therefore stored in chunks, once for each generation.
 type stateDirectory struct {
 	store kv.Store
-	path  string // may be empty
 
 	latest *clientswitch.Switch // the content of chunks
 	chunks []string
-}
-
-// outdatedFile exists while the directory lacks the latest directive. It is empty, because that usually succeeds even on
-// a full disk.
-const outdatedFile = "outdated"
-
-// markOutdated creates or deletes outdatedFile. It ignores errors: the failed write is already reported, and a file that
-// remains only makes the next start wait for the leader.
-func (d *stateDirectory) markOutdated(outdated bool) {
-	switch {
-	case d.path == "":
-	case outdated:
-		_ = os.WriteFile(filepath.Join(d.path, outdatedFile), nil, 0o600)
-	default:
-		_ = os.Remove(filepath.Join(d.path, outdatedFile))
-	}
-}
-
-func (d *stateDirectory) isOutdated() bool {
-	if d.path == "" {
-		return false
-	}
-	_, err := os.Stat(filepath.Join(d.path, outdatedFile))
-	return err == nil
 }
 
 // load returns the zero value for an empty directory.

@@ -42,7 +42,6 @@ type switchFixture struct {
 	latest    atomic.Pointer[clientswitch.Report]
 	survey    atomic.Pointer[clientswitch.Survey]
 	down      atomic.Bool
-	stateDir  string
 }
 
 func newSwitch(t *testing.T, opts ...kfake.Opt) *switchFixture {
@@ -66,7 +65,7 @@ func (s *switchFixture) start(state kv.Store, adapt func(*Follow)) *switchFixtur
 		if adapt != nil {
 			adapt(&c.Follow)
 		}
-	}, Deps{Report: s.report, State: state, StateDir: s.stateDir})
+	}, Deps{Report: s.report, State: state})
 	return s
 }
 
@@ -549,8 +548,7 @@ func (d *fullDisk) Put(ctx context.Context, entries map[string][]byte) error {
 func startWithDisk(t *testing.T) (*switchFixture, *fullDisk) {
 	t.Helper()
 	s := newSwitch(t)
-	s.stateDir = t.TempDir()
-	state, err := bolt.Open(s.stateDir)
+	state, err := bolt.Open(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = state.Close() })
 	disk := &fullDisk{Store: state}
@@ -572,7 +570,7 @@ func TestUnwritableStateIsReportedUntilAWriteSucceeds(t *testing.T) {
 	require.Empty(t, s.latest.Load().StateError)
 }
 
-func TestGatewayDoesNotStartFromAStateThatHasMissedAWrite(t *testing.T) {
+func TestGatewayDoesNotStartFromAnUnwritableState(t *testing.T) {
 	t.Parallel()
 	s, disk := startWithDisk(t)
 	s.resume()
@@ -581,36 +579,18 @@ func TestGatewayDoesNotStartFromAStateThatHasMissedAWrite(t *testing.T) {
 	require.NoError(t, s.finish())
 
 	s.down.Store(true)
-	for _, full := range []bool{true, false, false} {
-		disk.full.Store(full)
-		s.start(disk, nil)
-		testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number >= 2 })
-		require.Nil(t, s.latest.Load().Applied, "the stored directive names the old cluster")
-		require.NoError(t, s.finish())
-	}
-
-	s.down.Store(false)
 	s.start(disk, nil)
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number >= 2 })
+	require.Nil(t, s.latest.Load().Applied, "the stored directive names the old cluster")
+
+	disk.full.Store(false)
+	s.down.Store(false)
 	testkit.AwaitTrue(t, func() bool { return s.latest.Load().OnTarget })
 	require.NoError(t, s.finish())
 
 	s.down.Store(true)
 	s.start(disk, nil)
 	testkit.AwaitTrue(t, func() bool { return s.latest.Load().OnTarget }, "the state is usable again")
-}
-
-func TestUnwritableStateStillProtectsAgainstALostState(t *testing.T) {
-	t.Parallel()
-	s, disk := startWithDisk(t)
-	empty := s.directive.Load()
-	s.switchOver()
-	require.NoError(t, s.finish())
-
-	disk.full.Store(true)
-	s.directive.Store(empty)
-	s.start(disk, nil)
-	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Applied != nil })
-	require.True(t, s.latest.Load().OnTarget)
 }
 
 func TestSwitchOfAnySizeIsStored(t *testing.T) {
