@@ -166,7 +166,7 @@ func readyStep() step {
 		Observe:     observeRunning,
 		Checks: []stepFunc{
 			pure(check.Drained), checkCompanion, checkRunningGroups, checkDiscovered, checkUnmirrored,
-			checkClientsAndBypass, checkTransactionAccess, recheckBlockingLimits, recheckTransactions,
+			checkClientsAndBypass, checkCoordinators, recheckBlockingLimits, recheckTransactions,
 		},
 		Do: awaitReady,
 	}
@@ -288,7 +288,6 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 func awaitReady(ctx context.Context, env *environment, try *attempt) error {
 	if known := &try.memory.transactions; known.first == nil {
 		known.first = try.observed.Source
-		known.firstListed = currentTransactions(ctx, env, try)
 	}
 	transactional := ""
 	for _, client := range try.data.Clients {
@@ -311,9 +310,6 @@ func awaitReady(ctx context.Context, env *environment, try *attempt) error {
 		}
 	}
 	awaitTransactions(try, lagging)
-	if !lagging.Has(status.OpenTransaction) {
-		awaitAbandoned(ctx, env, try)
-	}
 	reportAborted(try)
 
 	// A group member cannot commit in every phase of a rebalance. The wait is shorter if the operator has accepted that

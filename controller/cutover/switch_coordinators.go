@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -42,47 +40,6 @@ func listTransactions(ctx context.Context, env *environment, try *attempt) ([]gr
 	return open, incomplete
 }
 
-// currentTransactions is like listTransactions, but adds the blocker to the attempt.
-func currentTransactions(ctx context.Context, env *environment, try *attempt) []groups.Transaction {
-	open, incomplete := listTransactions(ctx, env, try)
-	try.found = append(try.found, incomplete.Except(try.found)...)
-	return open
-}
-
-// stalledAmong returns those of some transactions that stay open for transactionGrace.
-func stalledAmong(ctx context.Context, env *environment, try *attempt, earlier []groups.Transaction) []groups.Transaction {
-	starts := map[int64]time.Time{} // by producer ID
-	for _, transaction := range earlier {
-		starts[transaction.ProducerID] = transaction.Start
-	}
-	isNewer := func(transaction groups.Transaction) bool {
-		return !transaction.Start.Equal(starts[transaction.ProducerID])
-	}
-
-	deadline := time.Now().Add(transactionGrace)
-	for {
-		stalled := slices.DeleteFunc(currentTransactions(ctx, env, try), isNewer)
-		if len(stalled) == 0 || time.Now().After(deadline) || !backoff.Sleep(ctx, env.cfg.Poll) {
-			return stalled
-		}
-	}
-}
-
-// awaitAbandoned waits for the transactions that were open when the switch was first ready, or aborts them if the
-// operator has accepted that. An abandoned transaction would otherwise pause all clients until the hold times out.
-func awaitAbandoned(ctx context.Context, env *environment, try *attempt) {
-	stalled := stalledAmong(ctx, env, try, try.memory.transactions.firstListed)
-	if !try.accepts(status.OpenTransaction) {
-		awaitMarkers(try, stalled)
-		return
-	}
-	var ids []int64
-	for _, transaction := range stalled {
-		ids = append(ids, transaction.ProducerID)
-	}
-	abortTransactions(ctx, env, try, ids)
-}
-
 // awaitMarkers blocks the step until the transactions have ended. It omits the partitions that a producer without a
 // gateway has written during the hold, because the switch does not wait for that producer.
 func awaitMarkers(try *attempt, transactions []groups.Transaction) {
@@ -98,9 +55,12 @@ func awaitMarkers(try *attempt, transactions []groups.Transaction) {
 	awaitTransactions(try, found)
 }
 
-// checkTransactionAccess warns if ListTransactions omits the transactional IDs of the clients, for example because the
-// mirror lacks the ACL Describe. It needs Report.Clients.
-func checkTransactionAccess(ctx context.Context, env *environment, try *attempt) error {
+// checkCoordinators finds a failing coordinator before any client is paused. It also warns if ListTransactions omits the
+// transactional IDs of the clients, for example because the mirror lacks the ACL Describe. It needs Report.Clients.
+func checkCoordinators(ctx context.Context, env *environment, try *attempt) error {
+	_, incomplete := listTransactions(ctx, env, try)
+	try.found = append(try.found, incomplete...)
+
 	var ids []string
 	for _, client := range try.data.Clients {
 		ids = append(ids, client.TransactionalIDs...)

@@ -12,7 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -31,11 +30,10 @@ const (
 
 // openTransactions is what a leader remembers about the transactions of a switch.
 type openTransactions struct {
-	first       *logscan.Snapshot    // the source offsets when the other checks of the step "ready" first passed
-	firstListed []groups.Transaction // the open transactions that the coordinators listed at the same time
-	listedAt    time.Time            // when a directive first listed the transactions that may finish
-	unfinished  finding.Set          // the latest result of gateways.CheckTransactions
-	aborted     map[string][]string  // the transactional IDs, by step
+	first      *logscan.Snapshot   // the source offsets when the other checks of the step "ready" first passed
+	listedAt   time.Time           // when a directive first listed the transactions that may finish
+	unfinished finding.Set         // the latest result of gateways.CheckTransactions
+	aborted    map[string][]string // the transactional IDs, by step
 }
 
 // awaitTransactions adds findings to the attempt. Accepting open_transaction only allows the switch to abort a
@@ -71,12 +69,6 @@ func recheckTransactions(ctx context.Context, env *environment, try *attempt) er
 
 func addStalled(ctx context.Context, env *environment, try *attempt) {
 	stalled := stalledTransactions(ctx, env, try.undelayed(), transactionGrace)
-	if len(stalled) == 0 { // a transaction without records does not stop the last stable offset
-		open := currentTransactions(ctx, env, try)
-		awaitMarkers(try, stalledAmong(ctx, env, try, open))
-		return
-	}
-
 	effect := finding.Waits
 	for p := range stalled {
 		if !try.started() && status.Has(try.observed.Reported(p).Conditions, status.TransactionStalled) {
@@ -145,7 +137,9 @@ func producersInTransaction(
 			}
 		}
 	}
-	for _, transaction := range currentTransactions(ctx, env, try) {
+	listed, incomplete := listTransactions(ctx, env, try)
+	try.found = append(try.found, incomplete.Except(try.found)...)
+	for _, transaction := range listed {
 		producer := clientswitch.Producer{ID: transaction.ProducerID, Epoch: transaction.Epoch}
 		for _, p := range transaction.Partitions {
 			if transaction.Ongoing && !slices.Contains(open[p], producer) {

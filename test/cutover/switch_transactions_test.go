@@ -82,32 +82,41 @@ func TestSwitchWarnsOfTransactionsThatItMayNotDescribe(t *testing.T) {
 	})
 }
 
-func TestAbandonedTransactionAndFailingCoordinatorPauseNoClient(t *testing.T) {
-	for code, prepare := range map[status.Code]func(*world){
-		status.OpenTransaction: func(w *world) { kafkatest.BeginEmptyTransaction(w.t, w.a.Client, "abandoned", "orders") },
-		status.TransactionsUnknown: func(w *world) {
-			loading := kerr.CoordinatorLoadInProgress
-			w.a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListTransactions}, Err: loading, Count: -1, TopLevel: true})
-		},
-	} {
-		t.Run(string(code), func(t *testing.T) {
-			simulate(t, func(t *testing.T, w *world) {
-				w.route = preserveOffsets
-				m, g := w.withGateway()
-				prepare(w)
-				plan, err := m.request(request{Kind: cutover.Promote, DryRun: true})
-				require.NoError(t, err)
-				require.Contains(t, codes(plan.Warnings), code)
+func TestFailingCoordinatorPausesNoClient(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		const code = status.TransactionsUnknown
+		w.route = preserveOffsets
+		m, g := w.withGateway()
+		loading := kerr.CoordinatorLoadInProgress
+		w.a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListTransactions}, Err: loading, Count: -1, TopLevel: true})
+		plan, err := m.request(request{Kind: cutover.Promote, DryRun: true})
+		require.NoError(t, err)
+		require.Contains(t, codes(plan.Warnings), code)
 
-				plan = m.finish(m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 5}))
-				require.Equal(t, planstate.TimedOut, plan.State)
-				require.Equal(t, []status.Code{code}, codes(plan.Blockers))
-				require.True(t, plan.Blockers[0].Acceptable)
-				require.Zero(t, g.awaits(func(*clientswitch.Directive) bool { return true }).Revision)
+		plan = m.finish(m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 5}))
+		require.Equal(t, planstate.TimedOut, plan.State)
+		require.Equal(t, []status.Code{code}, codes(plan.Blockers))
+		require.True(t, plan.Blockers[0].Acceptable)
+		require.Zero(t, g.awaits(func(*clientswitch.Directive) bool { return true }).Revision)
 
-				require.Contains(t, codes(m.complete(accepting(cutover.Promote, code)).Warnings), code)
-				require.EqualValues(t, w.a.EndOffsets("orders")[0], g.forwardsTo("b", 1).Topics["orders"].Offsets[0])
-			})
-		})
-	}
+		require.Contains(t, codes(m.complete(accepting(cutover.Promote, code)).Warnings), code)
+		require.EqualValues(t, w.a.EndOffsets("orders")[0], g.forwardsTo("b", 1).Topics["orders"].Offsets[0])
+	})
+}
+
+func TestAbandonedTransactionWithoutRecordsEndsTheHold(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = preserveOffsets
+		m, g := w.withGateway()
+		kafkatest.BeginEmptyTransaction(t, w.a.Client, "abandoned", "orders")
+
+		plan := m.finish(m.begin(request{Kind: cutover.Promote}))
+		require.Equal(t, planstate.TimedOut, plan.State)
+		require.Equal(t, []status.Code{status.OpenTransaction}, codes(plan.Blockers))
+		require.True(t, plan.Blockers[0].Acceptable)
+		g.forwardsTo("a", 0)
+
+		require.Contains(t, codes(m.complete(accepting(cutover.Promote, status.OpenTransaction)).Warnings), status.OpenTransaction)
+		require.EqualValues(t, w.a.EndOffsets("orders")[0], g.forwardsTo("b", 1).Topics["orders"].Offsets[0])
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,8 +23,6 @@ type Transaction struct {
 	TransactionalID string
 	ProducerID      int64
 	Epoch           int16
-	// Start is by the coordinator's clock. It distinguishes the transactions of one producer.
-	Start time.Time
 	// Ongoing is false after the decision to commit or abort. Epoch can then be that of the next transaction (KIP-890).
 	Ongoing bool
 	// Partitions lists the partitions that will get a marker, even if the transaction has no record in them.
@@ -105,7 +102,6 @@ func newTransaction(described *kmsg.DescribeTransactionsResponseTransactionState
 		TransactionalID: described.TransactionalID,
 		ProducerID:      described.ProducerID,
 		Epoch:           described.ProducerEpoch,
-		Start:           time.UnixMilli(described.StartTimestamp),
 		Ongoing:         described.State == stateOngoing,
 	}
 	for _, topic := range described.Topics {

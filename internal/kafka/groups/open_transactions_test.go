@@ -3,7 +3,6 @@ package groups
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,14 +32,10 @@ func TestOnlyTheCoordinatorKnowsATransactionWithoutRecords(t *testing.T) {
 	producers, failed := c.Producers(ctx, []string{topic})
 	require.Empty(t, failed)
 	require.Empty(t, producers)
-	open := openTransactions()
-	require.Len(t, open, 1)
-	require.WithinDuration(t, time.Now(), open[0].Start, testkit.Timeout)
 	want := Transaction{
 		TransactionalID: id,
 		ProducerID:      empty.ProducerID,
 		Epoch:           empty.Epoch,
-		Start:           open[0].Start,
 		Ongoing:         true,
 		Partitions:      []route.Partition{{Topic: topic}},
 	}
