@@ -193,6 +193,23 @@ tests:
           - {labels: '{alertname="CausewayRecoveryPointHigh",route="r"}', value: 1}
           - {labels: '{alertname="CausewayRouteLagging",route="r"}', value: 1}
 
+  - name: a route with only copy-only topics has no readiness, but a recovery point
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
+      - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x30"}
+      - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "NaNx30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",severity="info",code="copy_only"}', values: "1x30"}
+      - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "0x19 400x10"}
+    promql_expr_test:
+      - eval_time: 15m
+        expr: *firing
+        exp_samples: []
+      - eval_time: 22m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="CausewayRecoveryPointHigh",route="r"}', value: 1}
+
   - name: the recovery point stays unknown
     interval: 1m
     input_series:

@@ -1721,8 +1721,8 @@
   severity: info
   summary: topics are copy-only, so they have no readiness and no cutover
   remedy: >-
-    None. To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`,
-    `causeway groups sync --route ROUTE` and `causeway topics remove TOPIC --route ROUTE`.
+    None. To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`. Then run
+    `causeway groups sync GROUP --route ROUTE` for each of its groups, and `causeway topics remove TOPIC --route ROUTE`.
   details: >-
     The message has the reason. A copy-only topic keeps its health, its lag and its recovery point. A cutover of the whole
     route leaves it alone, so it is still copied afterwards.
@@ -1730,8 +1730,8 @@
     cutover:
       summary: copy-only topics have no cutover, and are still copied to {target}
       remedy: >-
-        To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`,
-        `causeway groups sync --route ROUTE` and `causeway topics remove TOPIC --route ROUTE`.
+        To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`. Then run
+        `causeway groups sync GROUP --route ROUTE` for each of its groups, and `causeway topics remove TOPIC --route ROUTE`.
 
 - code: topics_omitted
   severity: warning

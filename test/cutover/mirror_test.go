@@ -332,7 +332,7 @@ func (p *process) refuses(code status.Code, req request) {
 			err = fmt.Errorf("the blockers are %+v instead of %s", plan.Blockers, code)
 		}
 		for _, blocker := range plan.Blockers {
-			if blocker.Code != status.NothingMirrored { // the operator chooses that topic
+			if blocker.Code != status.NothingMirrored && blocker.Code != status.CopyOnly { // the operator chooses a topic or a group
 				require.NotRegexp(p.t, `\b(TOPIC|GROUP|ROUTE|SOURCE|TARGET)\b`, strings.Join(blocker.Commands, "; "))
 			}
 		}

@@ -17,6 +17,10 @@ const (
 	ended = "(-2 * group by (route, direction) (causeway_route_healthy" + ofRoute + ")" +
 		" unless on (route, direction) causeway_route_failover_ready" + ofRoute + ")"
 
+	// notAssessed is -3 for a route with only copy-only topics. Its readiness is NaN, which differs from itself.
+	notAssessed = "(-3 * group by (route, direction) (causeway_route_failover_ready" + ofRoute +
+		" != causeway_route_failover_ready" + ofRoute + "))"
+
 	// conditions omits the processes without a verdict, as the alerts do. A worker alone has only a partial view.
 	conditions = "max by (route, direction, severity, code) (causeway_conditions" + ofRoute +
 		" and on (instance, route, direction) causeway_route_healthy" + ofRoute + ")"
@@ -59,8 +63,12 @@ func safety() row {
 			valueTexts{"0": colored("not healthy", "red"), "1": colored("healthy", "green")}).Span(5),
 		byRoute("Failover readiness",
 			"`causeway failover --to STANDBY --dry-run` lists what a failover would not cover. Alert: CausewayFailoverNotReady.",
-			"min by (route, direction) (causeway_route_failover_ready"+ofRoute+") or "+ended,
-			valueTexts{"0": colored("not ready, or with limits", "orange"), "1": colored("ready", "green")}).Span(5),
+			notAssessed+" or min by (route, direction) (causeway_route_failover_ready"+ofRoute+") or "+ended,
+			valueTexts{
+				"-3": colored("not assessed", "blue"),
+				"0":  colored("not ready, or with limits", "orange"),
+				"1":  colored("ready", "green"),
+			}).Span(5),
 		list("Halted topics", "partitions", "`causeway partitions list --filter halted` shows the errors.",
 			"max by (route, direction, topic) (causeway_halted_partitions"+ofRoute+")").Span(7),
 		list("Loss or duplicates in 24 hours", "events",

@@ -26,6 +26,7 @@ const symbols: Record<string, string> = {
   ready: "✓",
   "ready with limits": "!",
   "not ready": "✕",
+  "not assessed": "–",
   "partial view": "?",
   retired: "■",
   blocked: "✕",

@@ -90,11 +90,25 @@ const verdicts = {
 
 function ReadinessPanel({ info }: { info: RouteInfo }): JSX.Element {
   const { route } = info.status;
-  const { data: r, error } = usePoll<Readiness>(route.promoted || route.partial ? null : "readiness", readinessPollMs, clusterTimeoutMs);
+  const { data: r, error } = usePoll<Readiness>(route.promoted || route.partial || route.failover === "not assessed" ? null : "readiness", readinessPollMs, clusterTimeoutMs);
   if (route.promoted || route.failover === "") {
     return (
       <Panel title="Nothing to fail over" id="readiness">
         <p class="quiet">All topics are promoted, so this route no longer copies them.</p>
+      </Panel>
+    );
+  }
+  if (route.failover === "not assessed") {
+    return (
+      <Panel title="Nothing to fail over" id="readiness" aside={<Badge state={route.failover} />}>
+        <p class="quiet">This direction has only copy-only topics, which have no readiness and no cutover.</p>
+        <ul class="problems">
+          {route.conditions
+            .filter((c) => c.code === "copy_only")
+            .map((c) => (
+              <ConditionLine key={c.scope} of={c} route={route.key} badge={c.severity} remedy />
+            ))}
+        </ul>
       </Panel>
     );
   }
