@@ -395,7 +395,7 @@ func (s *selected) overlapping(req *Request, by selector) (replaced []string, fo
 	for _, running := range s.both.own.plans.Running() {
 		// A failover is done for a promoted topic, unless an undo is about to mirror the topic again.
 		endsPromotion := procedureFor(running.Data.Options).Select.EndsPromotion
-		steps := map[string]bool{} // at which the shared topics are
+		steps := map[string]bool{} // at which the topics of both plans are
 		for _, name := range s.names {
 			if running.Active(name) && (s.includes(name) || endsPromotion) {
 				steps[running.Progress[name].Step] = true
