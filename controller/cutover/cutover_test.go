@@ -352,7 +352,7 @@ func TestRefusalsOfAFailoverReachTheVerdict(t *testing.T) {
 	forward := newPair(t, c, c).forward
 	m := New(DefaultConfig(), Deps{
 		Registerer: prometheus.NewRegistry(), Store: forward, Mirror: forward, Opposite: forward, Source: c, Target: c,
-		Ignored: func() []status.Ignore { return nil },
+		Selection: forward, Ignored: func() []status.Ignore { return nil },
 	})
 	m.Lead(t.Context())
 	leader := m.active()
