@@ -28,7 +28,8 @@ func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	current := newLeader(t.Context(), DefaultConfig(), Deps{Store: store, Log: hclog.NewNullLogger()}, nil)
+	deps := Deps{Store: store, Log: hclog.NewNullLogger(), Selection: &fakeRoute{}}
+	current := newLeader(t.Context(), DefaultConfig(), deps, nil)
 
 	require.NoError(t, current.restore(t.Context(), saved, nil))
 	restored := current.env.own.snapshot()
