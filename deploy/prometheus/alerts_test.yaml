@@ -198,7 +198,7 @@ tests:
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x30"}
-      - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "NaNx30"}
+      - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN"}
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",severity="info",code="copy_only"}', values: "1x30"}
       - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "0x19 400x10"}
     promql_expr_test:

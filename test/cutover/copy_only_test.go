@@ -9,9 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // awaitReadiness waits until the route is healthy and has a readiness.
@@ -149,5 +151,26 @@ func TestCopyOnlyTopicsKeepTheirDirectionThroughARoundTrip(t *testing.T) {
 		require.Equal(t, clicks, w.a.Values("clicks"))
 		require.Nil(t, w.a.fake.TopicInfo("clicks-later"))
 		require.Nil(t, w.a.fake.TopicInfo("clicks-of-b"))
+	})
+}
+
+func TestRebuildDoesNotDeleteATopicThatHasBecomeShared(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.produce("orders", 2)
+		m := w.run()
+		m.checkpointed()
+		id := w.b.fake.TopicInfo("orders").TopicID
+		deletions := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteTopics}, Err: kerr.NotController, Count: -1})
+		plan := m.begin(request{Kind: cutover.Rebuild, Topics: []string{"orders"}})
+		testkit.AwaitTrue(t, func() bool { return deletions.Hits() > 0 })
+
+		m.Kill()
+		w.topics += ", shared: true"
+		m = w.run()
+		m.awaitPlan(plan.ID, func(plan *cutover.Plan) bool { return plan.State == planstate.Failed })
+		deletions.Remove()
+		m.refused(status.RebuildImpossible, cutover.Rebuild, "orders")
+		require.Equal(t, id, w.b.fake.TopicInfo("orders").TopicID)
 	})
 }

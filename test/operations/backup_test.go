@@ -150,7 +150,7 @@ func TestRestoreBringsBackEverythingAfterTheStateWasLost(t *testing.T) {
 func TestRestoreWithAtLeastOnceDeliveryReplacesOldCheckpoints(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		d.useStateDir()
-		d.a.create("clicks")
+		d.a.create("orders", "clicks", "secret")
 		d.a.write("clicks")
 		d.mirror("--delivery", route.AtLeastOnce)
 		d.run("wait", "backup --file "+d.backup)

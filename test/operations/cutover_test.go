@@ -96,14 +96,15 @@ func TestRouteOfATwoWaySetupCanBeReversed(t *testing.T) {
 	})
 }
 
-func TestSecondRouteIntoATopicMustBeDeclared(t *testing.T) {
+func TestUndeclaredSecondRouteIntoATopicIsReported(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		d.startSites(routeOf("ac", "orders") + "," + routeOf("bc", "orders"))
 		d.requireCopy("orders", d.a, d.c)
 		d.requireCopy("orders", d.b, d.c)
 		d.awaitCondition(status.KnownGaps, "--route ac")
-		require.Contains(t, d.refused("promote --route ac --yes"), "`shared`")
 		require.Contains(t, d.refused("topics rebuild orders --route ac --yes"), "route bc also writes")
+		require.Contains(t, d.run("promote --route ac --yes"), "`shared`")
+		require.Contains(t, d.refused("failback --route ac --yes"), "route bc ")
 	})
 }
 
