@@ -35,15 +35,11 @@ func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why
 		Promoted:    map[string]*history.Promotion{},
 		Failed:      map[route.Partition]error{},
 	}
-	var truncated map[route.Partition]bool
-	if why == ForGrowth { // the other purposes compare all boundaries
-		truncated = f.findTruncated(ctx, observed)
-	}
 	var unproven []boundary.CutPartition
 	for name := range observed.Topics {
 		if record := observed.Promotions.Promoted[name]; record != nil && record.Recorded && record.Failback == "" {
 			measured.Promoted[name] = record.Clone()
-			unproven = append(unproven, measured.prepare(name, why, truncated)...)
+			unproven = append(unproven, measured.prepare(name, why)...)
 		}
 	}
 	slices.SortFunc(measured.Partitions, route.Partition.Compare)
@@ -59,29 +55,6 @@ func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why
 	}
 	measured.Gaps = f.Table.Known()
 	return measured, ctx.Err()
-}
-
-// findTruncated returns the source partitions that may have lost records since their latest measurement. A producer that
-// has missed the cutover can fill the lost offsets again. Only the end offset of the earlier leader epoch then shows the
-// truncation (KIP-320).
-func (f *Finder) findTruncated(ctx context.Context, observed *observe.Observation) map[route.Partition]bool {
-	truncated := map[route.Partition]bool{}
-	elected := map[route.Partition]offsets.Checkpoint{}
-	for p, cut := range history.Partitions(observed.Promotions.Promoted) {
-		switch log := observed.Source.Of(p); {
-		case !cut.Proven || log.Err != nil:
-		case log.End < cut.End:
-			truncated[p] = true
-		case observed.Source.LeaderEpoch(p) != cut.LeaderEpoch:
-			elected[p] = offsets.Checkpoint{Partition: p, SourceOffset: cut.End, LeaderEpoch: cut.LeaderEpoch}
-		}
-	}
-
-	intact, failed := f.Source.IntactUntil(ctx, elected)
-	for p := range elected {
-		truncated[p] = failed[p] != nil || intact[p] < elected[p].SourceOffset
-	}
-	return truncated
 }
 
 func (f *Finder) store(ctx context.Context, measured *Measurement, tails map[string][]offsets.Gap, why Purpose) error {

@@ -16,7 +16,7 @@ type Purpose int8
 
 // The purposes.
 const (
-	ForGrowth  Purpose = iota // a boundary that is proven is compared again only if the source was truncated
+	ForGrowth  Purpose = iota // a boundary that is proven is compared again only if the log end offset has become lower
 	ForSeeding                // all boundaries are compared, because a log may have lost records since
 	ForReport                 // like ForSeeding, and the log end offsets become those of the cutover's report
 )
@@ -50,11 +50,8 @@ func (m *Measurement) Hanging(p route.Partition) bool {
 	return m.Failed[p] != nil && log.Err == nil && log.LastStable < min(log.End, m.CheckpointOf(p).SourceOffset)
 }
 
-// prepare resets the measurement of a topic, and returns the partitions whose boundaries must be compared. truncated
-// is the result of Finder.findTruncated, which only ForGrowth needs.
-func (m *Measurement) prepare(
-	name string, why Purpose, truncated map[route.Partition]bool,
-) (unproven []boundary.CutPartition) {
+// prepare resets the measurement of a topic, and returns the partitions whose boundaries must be compared.
+func (m *Measurement) prepare(name string, why Purpose) (unproven []boundary.CutPartition) {
 	record := m.Promoted[name]
 	record.SourceID = cmp.Or(m.formerSourceID(name), record.SourceID)
 	readable := m.Source.Err == nil && !m.SourceRecreated(name)
@@ -73,7 +70,7 @@ func (m *Measurement) prepare(
 		cut := &record.Partitions[n]
 		log := m.Source.Of(p)
 		cut.Measured = readable && log.Err == nil
-		stillProven := why == ForGrowth && cut.Proven && !truncated[p]
+		stillProven := why == ForGrowth && cut.Proven && log.End >= cut.End
 		if cut.Measured && !stillProven {
 			unproven = append(unproven, m.toCompare(p))
 		}
@@ -141,7 +138,6 @@ func (m *Measurement) applyBoundary(partition route.Partition, why Purpose) (tai
 		tail = offsets.Gap{From: cut.Source, To: log.End, Inexact: found.Inexact}
 	}
 	cut.End = log.End
-	cut.LeaderEpoch = m.Source.LeaderEpoch(partition)
 	if why == ForReport {
 		cut.Reported = log.End
 	}

@@ -112,8 +112,6 @@ type Offsets struct {
 	// since the cutover. They are -1 if unknown.
 	End      route.Offset `json:"e"`
 	Reported route.Offset `json:"r"`
-	// LeaderEpoch is the leader epoch of the source at the latest measurement, or -1 if the brokers report none.
-	LeaderEpoch int32 `json:"l,omitempty"`
 	// Measured is true if the latest attempt to read End has succeeded. Otherwise End shows only the minimum of what is
 	// missing.
 	Measured bool            `json:"m,omitempty"`
