@@ -2,10 +2,13 @@ package boundary
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -40,5 +43,34 @@ func TestBatchFromBeforeARebuildIsAKnownGap(t *testing.T) {
 		endings, failed := FindEndings(t.Context(), target.Cluster, []CutPartition{{Checkpoint: c.WithMap(&built), Target: p}})
 		require.Empty(t, failed)
 		require.Len(t, endings[p].Gaps, want)
+	}
+}
+
+func TestRebuildRecognizesForeignBatchesWithoutASearch(t *testing.T) {
+	t.Parallel()
+	const mirror, application = 7, 8
+	const failbackOffset, failbackMs = 10, 5000
+	var built offsets.MapBuilder
+	built.Add(0, 0, 20)
+	checkpoint := offsets.Checkpoint{
+		SourceOffset: 20, TargetOffset: 20, ProducerID: mirror, ProducerStart: offsets.NewProducerStart(failbackOffset),
+	}
+	part := CutPartition{
+		Checkpoint: checkpoint.WithMap(&built),
+		Returned:   &Returned{Starts: map[int32]route.Offset{0: failbackOffset}, At: time.UnixMilli(failbackMs)},
+	}
+	isForeign := part.UnreportedForeign(0)
+
+	for name, test := range map[string]struct {
+		offset, producerID, timestamp int64
+		want                          bool
+	}{
+		"copy":                        {failbackOffset, mirror, failbackMs + 1, false},
+		"in place of a copy":          {failbackOffset, application, failbackMs, true},
+		"from before the failback":    {failbackOffset - 1, application, failbackMs, false},
+		"in place of an older record": {failbackOffset - 1, application, failbackMs + 1, true},
+	} {
+		header := kmsg.RecordBatch{Magic: 2, FirstOffset: test.offset, ProducerID: test.producerID, MaxTimestamp: test.timestamp}
+		require.Equal(t, test.want, isForeign(header.AppendTo(nil)), name)
 	}
 }

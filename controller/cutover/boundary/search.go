@@ -43,9 +43,15 @@ func (p *CutPartition) Unsearched(start route.Offset, searched Searched) (rest [
 func (p *CutPartition) UnreportedForeign(start route.Offset) func(batch.Batch) bool {
 	long := p.Unsearched(start, Searched{})
 	ownFrom := max(p.Checkpoint.ProducerStart.Offset, p.Checkpoint.StartPosition().Target)
+	returnedAt := p.Returned.Start(p.Checkpoint.TargetTopicID, p.Target.Partition)
 	return func(b batch.Batch) bool {
 		if p.Checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()) {
 			return false
+		}
+		// The records from before a failback have the producer IDs of applications. A newer timestamp at their offsets
+		// shows that the log was truncated and written again.
+		if b.BaseOffset() < returnedAt && b.MaxTimestamp() > p.Returned.At.UnixMilli() {
+			return true
 		}
 		overlaps := func(r route.Range) bool { return r.From < b.NextOffset() && b.BaseOffset() < r.To }
 		return b.NextOffset() > ownFrom || slices.ContainsFunc(long, overlaps)
