@@ -66,8 +66,7 @@ const (
 	// The topic came from the target, and is halted so that it is not copied back. Exclude it from one route.
 	LoopRejected Type = "loop_refused"
 	// The offsets of the groups `__causeway.*` cannot be read or committed. Mirroring continues without loop detection.
-	// Or the route cannot publish the topic configs that it needs. Grant the ACL that
-	// `reason` names.
+	// Grant the ACL that `reason` names.
 	LoopsUnseen Type = "loops_unseen"
 )
 
