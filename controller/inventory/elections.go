@@ -11,7 +11,7 @@ import (
 )
 
 // uncleanElection is the name of both the topic config and the broker config that is its default.
-const uncleanElection = "unclean.leader.election.enable"
+const uncleanElection = topicconfig.UncleanElection
 
 // electionConfigs shows which target topics allow an unclean leader election. The other checks assume that the standby
 // keeps the records that it has acknowledged (docs/concepts/limits.md).

@@ -106,6 +106,7 @@ func TestUncoveredItems(t *testing.T) {
 		},
 		"config that is copied":              {change: sets("retention.ms", "5", "9"), want: differs},
 		"timestamp type":                     {change: sets("message.timestamp.type", "LogAppendTime", "CreateTime"), want: differs},
+		"clean elections":                    {change: sets(uncleanElection, "true", "false")},
 		"excluded config":                    {change: sets("segment.ms", "5", "9")},
 		"overridden config":                  {change: sets("flush.ms", "5", "9")},
 		"equal despite an override":          {change: sets("flush.ms", "5", "5")},

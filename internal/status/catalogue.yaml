@@ -1552,7 +1552,7 @@
     An unclean election can remove records that the standby has acknowledged. The value can be the default of the brokers.
     In that case, set it in `route.topics.rules`, so that new topics get `false` too.
     Config sync does not copy this config to a standby. A promote or a failover copies it if it is set on the source topic,
-    so the condition can appear after a failback or an undo. To keep `false` on both clusters, add the config to
+    so the condition can appear after a failback or an undo. To prevent that, add the config to
     `route.sync.configs.exclude`.
   failover: ready with limits
   ignorable: true

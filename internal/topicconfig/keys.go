@@ -20,6 +20,7 @@ const (
 	CompressionType    = "compression.type"
 	SegmentBytes       = "segment.bytes"
 	MinInsyncReplicas  = "min.insync.replicas"
+	UncleanElection    = "unclean.leader.election.enable"
 	TimestampType      = "message.timestamp.type"
 	// Kafka 3.6 added TimestampBeforeMaxMs and TimestampAfterMaxMs (KIP-937). Kafka 4.0 removed
 	// TimestampDifferenceMaxMs. In the releases in between, if one of the two newer configs is unlimited, the broker
