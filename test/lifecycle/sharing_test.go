@@ -100,9 +100,7 @@ func (g *generator) generateWithSharedTarget() scenario {
 	g.applyProcessCount()
 	g.require(g.pick(sharings))
 	g.exclude("same-offsets acls start-target")
-	if !g.has("second-deployment") { // the keys of two sources would replace each other
-		g.exclude("compacted")
-	}
+	g.exclude("compacted") // the keys of two sources would replace each other
 	g.focus = "t1"
 
 	disturbances := []string{

@@ -505,6 +505,8 @@ func (g *generator) generateWithShortfalls() scenario {
 // It has no round trip, because a shared topic is copy-only.
 func (g *generator) generateWithSecondDeployment() scenario {
 	g.options = append(g.options, "second-deployment")
+	g.exclude("same-offsets") // the records of the other source take offsets
+	g.exclude("compacted")    // the second deployment does not start a topic that keeps less than its source
 	for range 2 + g.IntN(3) {
 		g.add("produce", "t1")
 		g.add("produce-second")
