@@ -34,10 +34,8 @@ func TestWhichTopicsAreCopyOnly(t *testing.T) {
 		cfg := file.SectionRoute()
 		mapping, err := cfg.Handler()
 		require.NoError(t, err)
-		topic, err := mapping.Topic("eu-orders")
-		require.NoError(t, err)
 
 		counts := route.PartitionCounts{Source: 4, Target: row.targetPartitions}
-		require.Equal(t, row.want, cfg.Copying(&topic, counts).CopyOnly(), row.settings)
+		require.Equal(t, row.want, cfg.Copying(mapping, "eu-orders", counts).CopyOnly(), row.settings)
 	}
 }

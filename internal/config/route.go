@@ -51,16 +51,30 @@ func (r *Route) RouteName() route.Route {
 // AtLeastOnce reports whether the route writes without an idempotent producer.
 func (r *Route) AtLeastOnce() bool { return r.Delivery == route.AtLeastOnce }
 
-// Copying returns the facts that decide whether a topic is copy-only. The zero value of counts stands for unknown
+// Copying returns the facts that decide whether a source topic is copy-only. The zero value of counts stands for unknown
 // partition counts.
-func (r *Route) Copying(topic *handler.Topic, counts route.PartitionCounts) route.Copying {
-	return route.Copying{
-		Shared:       topic.Shared,
-		AtLeastOnce:  r.AtLeastOnce(),
-		DropsLoops:   r.Loops == LoopsDrop,
-		Irreversible: topic.Irreversible != "",
-		Merged:       topic.Merged || counts.Target > 0 && counts.MergesAny(),
+func (r *Route) Copying(mapping *handler.Handler, name string, counts route.PartitionCounts) route.Copying {
+	facts := r.CopyingWithoutRules(r.Topics.Shared)
+	topic, err := mapping.Topic(name)
+	if err != nil {
+		return facts
 	}
+
+	facts.Shared = topic.Shared
+	facts.Irreversible = topic.Irreversible != ""
+	facts.Merged = counts.Target > 0 && counts.MergesAny()
+	// A single entry of the mapping file also sets topic.Merged, because a source topic with the target's name may exist.
+	// Only the caller knows whether it does.
+	if topic.Merged {
+		listed, _ := mapping.Sources(topic.Target)
+		facts.Merged = facts.Merged || len(listed) > 1
+	}
+	return facts
+}
+
+// CopyingWithoutRules returns the facts about a topic that no rule matches. shared is the current route.topics.shared.
+func (r *Route) CopyingWithoutRules(shared bool) route.Copying {
+	return route.Copying{Shared: shared, AtLeastOnce: r.AtLeastOnce(), DropsLoops: r.Loops == LoopsDrop}
 }
 
 // Codecs parses route.target_codecs.

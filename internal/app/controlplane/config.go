@@ -71,7 +71,9 @@ func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Dis
 	if mapping != nil && topics.RulesRename() && !topics.Reversed() { // a reverse direction has one source for each target
 		discovery.Merged = mapping.Merged
 	}
-	discovery.CopyOnly = func(topic string) bool { return copyingOf(cfg, known, topic).CopyOnly() != "" }
+	discovery.CopyOnly = func(topic string) bool {
+		return cfg.Copying(known, topic, route.PartitionCounts{}).CopyOnly() != ""
+	}
 	discovery.Reversed = topics.Reversed()
 	if len(topics.Include) > 0 {
 		discovery.SkipReason = func(topic string) string {
@@ -82,28 +84,4 @@ func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Dis
 	discovery.TopicFingerprint = agreement.TopicFingerprints(known)
 	discovery.Decisive = agreement.DecisiveKeys()
 	return discovery
-}
-
-// copyingOf returns the facts about a source topic that follow from the configuration of its route.
-func copyingOf(cfg *config.Route, rules *handler.Handler, name string) route.Copying {
-	facts := routeCopying(cfg, cfg.Topics.Shared)
-	topic, err := rules.Topic(name)
-	if err != nil {
-		return facts
-	}
-
-	facts.Shared = topic.Shared
-	facts.Irreversible = topic.Irreversible != ""
-	// A single entry of the mapping file also sets topic.Merged, because a source topic with the target's name may exist.
-	// Package mirrored finds out whether it does.
-	if topic.Merged {
-		listed, _ := rules.Sources(topic.Target)
-		facts.Merged = len(listed) > 1
-	}
-	return facts
-}
-
-// routeCopying returns the facts about a topic that no rule matches. shared is route.topics.shared.
-func routeCopying(cfg *config.Route, shared bool) route.Copying {
-	return route.Copying{Shared: shared, AtLeastOnce: cfg.AtLeastOnce(), DropsLoops: cfg.Loops == config.LoopsDrop}
 }

@@ -173,7 +173,9 @@ func (c *Controller) newTopics() *mirrored.Topics {
 		Patterns: c.reloaded.patterns,
 		Reloads:  c.reloaded.count.Load,
 		Permit:   func(topic, target string) error { return c.Permit(topic, target) },
-		Copying:  func(topic string) route.Copying { return copyingOf(c.file, c.reloaded.rules.Load(), topic) },
+		Copying: func(topic string) route.Copying {
+			return c.file.Copying(c.reloaded.rules.Load(), topic, route.PartitionCounts{})
+		},
 
 		MayMergePartitions: c.file.Topics.PartitionMismatch == handler.Modulo,
 	}
@@ -286,7 +288,7 @@ func (c *Controller) newMonitor() *monitor.Collector {
 		TargetCluster:  c.file.Target.Name,
 		TargetName:     c.topics.TargetName,
 		CopyOnly:       c.topics.CopyOnly,
-		CopiesOnly:     func() bool { return routeCopying(c.file, c.reloaded.topics.Load().Shared).CopyOnly() != "" },
+		CopiesOnly:     func() bool { return c.file.CopyingWithoutRules(c.reloaded.topics.Load().Shared).CopyOnly() != "" },
 		Ignored:        c.reloaded.ignoredItems,
 		CatalogProblem: func() error { return c.deps.Routes.CatalogProblem(c.file.Target.Name) },
 		StateOnSource:  c.file.StateOnSource(),

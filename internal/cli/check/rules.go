@@ -83,7 +83,9 @@ func (p *checker) copyOnly(pair *topicPair) route.CopyOnly {
 	if !p.file.Topics.AddsPartitions() && p.file.Topics.PartitionMismatch == handler.Modulo {
 		counts.Target = pair.target.partitions
 	}
-	return p.file.Copying(&pair.Topic, counts).CopyOnly()
+	facts := p.file.Copying(p.handler, pair.Source, counts)
+	facts.Merged = facts.Merged || len(pair.merged) > 1
+	return facts.CopyOnly()
 }
 
 // checkCopyOnly names a topic that will have no readiness and no cutover. It is a warning if a rename is the cause, because
