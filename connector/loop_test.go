@@ -116,9 +116,10 @@ func TestTwoWayRoutesDropReturnedRecords(t *testing.T) {
 		return int64(forward.Shown()[0].Acked) == sum
 	}, "dropped records must advance the acknowledged offset")
 
-	translated, err := forward.Translator.Translate(t.Context(), parts("both", 1)[0], 1)
-	require.NoError(t, err)
-	require.EqualValues(t, 4, translated.TargetOffset, "three records of the target precede the copies: %s", translated.Reason)
+	testkit.AwaitTrue(t, func() bool { // the translation uses the stored checkpoint
+		translated, err := forward.Translator.Translate(t.Context(), parts("both", 1)[0], 1)
+		return err == nil && translated.TargetOffset == 4
+	}, "three records of the target precede the copies")
 }
 
 // writeTo writes records to a cluster, each with a new producer.

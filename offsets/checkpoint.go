@@ -194,9 +194,6 @@ func (c *Checkpoint) SetTargetPartition(number int32) {
 // Rewrites reports whether the records pass through a filter or a transform, or get a provenance header.
 func (c Checkpoint) Rewrites() bool { return c.Fingerprint != "" || c.Mode.DropLoops }
 
-// TwoWay reports whether an opposite route may copy the target's other records to the source.
-func (c Checkpoint) TwoWay() bool { return c.Mode.DropLoops }
-
 // Idempotent reports whether the partition is written with a producer ID. Otherwise delivery is at least once.
 func (c Checkpoint) Idempotent() bool { return c.ProducerID >= 0 }
 

@@ -12,7 +12,7 @@ import (
 // Candidate is a topic that a route is about to copy. It must first be checked for a replication loop.
 type Candidate struct {
 	Hop // Hop.Upstream lists the routes that copy into the source topic
-	// Target should describe the topics of TopicsFrom. Without them, only the cluster ID is compared.
+	// Target should describe the topics of topicsFrom. Without them, only the cluster ID is compared.
 	Target      route.ClusterIdentity
 	TargetTopic string
 }

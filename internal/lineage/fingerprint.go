@@ -58,14 +58,14 @@ func (h *Hop) sharesBroker(cluster *route.ClusterIdentity) bool {
 	return slices.ContainsFunc(cluster.Brokers, func(address string) bool { return checksum(address) == h.Broker })
 }
 
-// TopicsFrom returns the names of the source topics that have a cluster ID in the entries, or in their upstream entries.
+// topicsFrom returns the names of the source topics that have a cluster ID in the entries, or in their upstream entries.
 // These are the topics that Hop.MayComeFrom needs. A name may occur several times.
-func TopicsFrom(clusterID string, hops []Hop) (names []string) {
+func topicsFrom(clusterID string, hops []Hop) (names []string) {
 	for i := range hops {
 		if hops[i].Cluster == clusterID {
 			names = append(names, hops[i].Topic)
 		}
-		names = append(names, TopicsFrom(clusterID, hops[i].Upstream)...)
+		names = append(names, topicsFrom(clusterID, hops[i].Upstream)...)
 	}
 	return names
 }

@@ -387,7 +387,7 @@ func (w *Watch) readUpstream(ctx context.Context) error {
 
 	var names []string
 	for topic := range w.topics {
-		names = append(names, TopicsFrom(w.ends.Target, upstream[topic])...)
+		names = append(names, topicsFrom(w.ends.Target, upstream[topic])...)
 	}
 	var target route.ClusterIdentity
 	if len(names) > 0 {
