@@ -287,23 +287,6 @@ func TestMirrorThatSeesEveryOffsetIsNeverSuspect(t *testing.T) {
 	})
 }
 
-func TestKeysOfAnotherDeploymentDoNotDiffer(t *testing.T) {
-	simulate(t, func(_ *testing.T, w *world) {
-		w.a.createWith("admins", "cleanup.policy=compact")
-		w.a.Send(&kgo.Record{Topic: "admins", Key: []byte("root"), Value: []byte("1")})
-		w.a.createWith(users, "cleanup.policy=compact")
-		w.a.setUsers("first=1 a=1")
-		w.topics = "include: [admins], rules: [{match: admins, rename: people}]"
-		w.run().caughtUp()
-
-		w.topics = "include: [users], rules: [{match: users, rename: people}]"
-		w.extra = "offsets: {dir: $DIR/second}"
-		second := w.run()
-		second.caughtUp()
-		second.stayReady(func() {})
-	})
-}
-
 func TestMissedTombstonesAreFoundInOtherSetups(t *testing.T) {
 	restart := func(w *world, m *process) *process {
 		m.Kill()

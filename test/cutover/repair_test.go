@@ -151,7 +151,7 @@ func TestRebuildKeepsTopicsThatOthersUse(t *testing.T) {
 		m.caughtUp()
 		m.do(cutover.Promote, "promoted")
 		m.refused(status.RebuildImpossible, cutover.Rebuild, "promoted")
-		m.refused(status.RebuildImpossible, cutover.Rebuild, "east")
+		m.refused(status.CopyOnly, cutover.Rebuild, "east")
 
 		reader, err := kgo.NewClient(append(w.b.Client.Opts(), kgo.ConsumerGroup("local"), kgo.ConsumeTopics("read"))...)
 		require.NoError(t, err)

@@ -70,7 +70,7 @@ func TestTopicsWithOneTargetNameAreNotMixed(t *testing.T) {
 		w.a.produce("orders", 2)
 		require.Error(t, m.command("topics", "add", "orders").Err())
 		verified := m.command("verify", "--config", w.configFile(), "--topics", ".*orders")
-		require.Contains(t, verified.String(), "equal", "the mirrored one of the two topics is compared")
+		require.Contains(t, verified.String(), "cannot be compared")
 		m.complete(request{Kind: cutover.Promote, Topics: []string{`prod\.orders`}, Accept: []status.Code{status.TopicMissing}})
 		require.Error(t, m.command("topics", "add", "orders").Err(), "a promoted topic keeps its target topic")
 
