@@ -205,7 +205,12 @@ func (m *Manager) Placement(ctx context.Context, discover bool) (Placement, erro
 		return Placement{}, err
 	}
 
-	placement := placementOf(current.env.own.snapshot(), m.deps.Route.Direction)
+	lost, err := current.env.Selection.LostPromotions(ctx)
+	if err != nil {
+		return Placement{}, err
+	}
+
+	placement := placementOf(current.env.own.snapshot(), lost, m.deps.Route.Direction)
 	onTarget := current.env.own.unmirrored()
 	if discover {
 		if err := onTarget.refresh(ctx); err != nil {

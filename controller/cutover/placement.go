@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -66,9 +67,13 @@ type TopicHistory struct {
 	Excluded bool `json:"excluded"`
 }
 
-// placementOf returns the placement of a direction.
-func placementOf(now *snapshot, own route.Direction) Placement {
+// placementOf returns the placement of a direction. lost has the topics whose promotion only the lineage records show.
+// Only this direction can store such a promotion again, whatever the opposite direction knows about the topic.
+func placementOf(now *snapshot, lost map[string]observe.Topic, own route.Direction) Placement {
 	topics := map[string]PlacedTopic{}
+	for name, topic := range lost {
+		topics[name] = PlacedTopic{Topic: name, TargetTopic: topic.Target, Stage: StagePromoted}
+	}
 	for name, topic := range now.mirrored {
 		topics[name] = PlacedTopic{Topic: name, TargetTopic: topic.Target, Stage: StageMirrored}
 	}
