@@ -55,7 +55,7 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 // refine finds the exact target offset by reading both logs. It returns NoOffset if the record is not found, for
 // example because the target has compacted it.
 func (l *lookup) refine(ctx context.Context, at route.Offset) (route.Offset, error) {
-	if at >= l.from.SourceOffset || !l.from.Idempotent() {
+	if at >= l.from.SourceOffset || !l.from.HasProducerID() {
 		return route.NoOffset, nil
 	}
 	found, err := l.findNextCopy(ctx, at)
@@ -246,7 +246,7 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 		return true, nil
 	case l.target.Start >= at.TargetOffset:
 		return !at.TargetTopicID.IsZero(), l.checkExpired(ctx)
-	case !at.Idempotent(): // no producer ID identifies the route's records, and the target may deny Read
+	case !at.HasProducerID(): // no producer ID identifies the route's records, and the target may deny Read
 		return !at.TargetTopicID.IsZero(), nil
 	}
 

@@ -30,7 +30,7 @@ func newAligner(s *Stream, plan *Plan, at *offsets.Checkpoint) *aligner {
 	if plan.Skipped != nil && plan.Skipped.Cause == RecordsDeleted && plan.Skipped.LostOffsets > align.MaxMarkersAfterLoss {
 		cfg.MaxMarkers = align.MaxMarkersAfterLoss
 	}
-	return &aligner{Machine: align.New(cfg, at), unverified: !at.Clean && at.Idempotent()}
+	return &aligner{Machine: align.New(cfg, at), unverified: !at.Clean && at.HasProducerID()}
 }
 
 // maxLogReads limits aligner.logReads. If another producer keeps writing, every batch has an unexpected offset.

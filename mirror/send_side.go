@@ -79,7 +79,7 @@ func newSendSide(mem *laneMemory, stream *Stream, plan *Plan, at *offsets.Checkp
 		Jitter:              stream.deps.Jitter,
 		Markers:             plan.Align,
 	}
-	if !at.Idempotent() {
+	if !at.HasProducerID() {
 		out.lease = &takeover.Lease{}
 		cfg.IDExpiration = 0 // there is no producer ID that could expire
 	}

@@ -194,8 +194,9 @@ func (c *Checkpoint) SetTargetPartition(number int32) {
 // Rewrites reports whether the records pass through a filter or a transform, or get a provenance header.
 func (c Checkpoint) Rewrites() bool { return c.Fingerprint != "" || c.Mode.DropLoops }
 
-// Idempotent reports whether the partition is written with a producer ID. Otherwise delivery is at least once.
-func (c Checkpoint) Idempotent() bool { return c.ProducerID >= 0 }
+// HasProducerID reports whether the checkpoint has a producer ID. It has none before a worker has started the partition, as
+// after an import of offsets, and with at-least-once delivery.
+func (c Checkpoint) HasProducerID() bool { return c.ProducerID >= 0 }
 
 // Equal reports whether two checkpoints have the same content. It compares AckedAt as an instant, because a stored time
 // loses its location and its monotonic clock reading.

@@ -138,7 +138,7 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 
 // ownCopiesFrom returns the target offset from which the producer ID identifies the copies.
 func (c Checkpoint) ownCopiesFrom() int64 {
-	if !c.Idempotent() {
+	if !c.HasProducerID() {
 		return maxOffset
 	}
 	return int64(c.ProducerStart.Offset)

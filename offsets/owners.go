@@ -90,7 +90,7 @@ func ownersAfter(old, next *Checkpoint) Owners {
 		owners = owners.With(saver)
 	}
 	// Once the target has stored a batch of this epoch, it rejects the earlier epochs of the producer ID (KIP-98).
-	fences := next.Idempotent() && next.Opened && !old.Opened
+	fences := next.HasProducerID() && next.Opened && !old.Opened
 	if !next.Stopped && !fences {
 		return owners
 	}

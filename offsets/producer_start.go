@@ -13,7 +13,7 @@ type ProducerStart struct {
 // HasProducer reports whether a target batch with this producer ID and epoch can belong to the checkpoint's copy. An epoch
 // from before a rebuild cannot: a frozen worker has sent that batch for the deleted topic.
 func (c Checkpoint) HasProducer(id int64, epoch int16) bool {
-	return id == c.ProducerID && (!c.Idempotent() || epoch >= c.ProducerStart.ProducerEpoch)
+	return id == c.ProducerID && (!c.HasProducerID() || epoch >= c.ProducerStart.ProducerEpoch)
 }
 
 // NewProducerStart returns a ProducerStart. It is the zero value unless the offset is positive.

@@ -34,7 +34,7 @@ func TestDeliveryModeChangesWithoutMovingTheCheckpoint(t *testing.T) {
 		was := f.store(func(c *offsets.Checkpoint) { c.Clean = true })
 		next, err := f.resume(was, mirror.EpochBump{})
 		require.NoError(t, err)
-		require.Equal(t, !atLeastOnce, next.Idempotent())
+		require.Equal(t, !atLeastOnce, next.HasProducerID())
 		require.Equal(t, was.SourceOffset, next.SourceOffset)
 		require.Equal(t, was.TargetOffset, next.TargetOffset)
 		require.Zero(t, next.Sequence)

@@ -80,7 +80,7 @@ func (d *decision) storeResetEpoch(ctx context.Context) error {
 	}
 	fills := d.cfg.PreserveOffsets && d.pair.CanKeepOffsets(d.source) && d.next.TargetOffset < d.next.SourceOffset
 	mayWrite := slices.ContainsFunc(d.at.Owners.List(), func(o offsets.Owner) bool { return o.ProducerID == d.next.ProducerID })
-	hasSpareEpoch := d.next.Idempotent() && d.next.ProducerEpoch < math.MaxInt16-1
+	hasSpareEpoch := d.next.HasProducerID() && d.next.ProducerEpoch < math.MaxInt16-1
 	if !fills || !mayWrite || !hasSpareEpoch {
 		return d.storeEpoch(ctx)
 	}
@@ -244,7 +244,7 @@ const noProducerID = -1
 // fencePreviousOwner resumes at the stored checkpoint. If the previous owner did not stop cleanly, it may only be
 // paused, and would later send old records after newer ones. A new epoch prevents that.
 func (d *decision) fencePreviousOwner(ctx context.Context) error {
-	if d.at.Idempotent() || d.at.Clean {
+	if d.at.HasProducerID() || d.at.Clean {
 		return nil
 	}
 	d.next.ProducerEpoch = offsets.NextEpochWithoutID(d.at.ProducerEpoch)

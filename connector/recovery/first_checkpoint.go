@@ -275,7 +275,7 @@ func (a *attempt) setFirstProducer(ctx context.Context, first *offsets.Checkpoin
 	if rebuilt && first.TargetOffset == 0 && !a.pair.SharesTarget(first.Partition) {
 		first.ProducerEpoch = seed.ProducerEpoch
 		first.ProducerStart.ProducerEpoch = seed.ProducerEpoch
-		if seed.Idempotent() {
+		if seed.HasProducerID() {
 			first.ProducerID = seed.ProducerID
 			return nil
 		}

@@ -151,7 +151,7 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 // source has offsets without records. With at-least-once delivery, the user has chosen duplicates. from is the first target
 // offset that can have such a copy.
 func (d *decision) storeRepeated(ctx context.Context, from route.Offset) error {
-	if d.cfg.AtLeastOnce || !d.at.Idempotent() || d.at.Foreign || d.at.Padding.Active() {
+	if d.cfg.AtLeastOnce || !d.at.HasProducerID() || d.at.Foreign || d.at.Padding.Active() {
 		return nil
 	}
 	copies, err := d.copiesAfterCheckpoint(ctx, from)

@@ -182,7 +182,7 @@ func (d *decision) strayRecords(found searchResult, recreated bool) int64 {
 	if !tail.Found || d.at.TargetOffset <= 0 || tail.ProducerID != d.at.ProducerID {
 		return 0
 	}
-	if !d.at.Idempotent() { // without sequence numbers, only the source offsets give an upper bound
+	if !d.at.HasProducerID() { // without sequence numbers, only the source offsets give an upper bound
 		if recreated || tail.Offset < d.at.TargetOffset {
 			return max(0, int64(found.resume-d.at.SourceOffset))
 		}

@@ -231,7 +231,7 @@ func (a *attempt) resolve(ctx context.Context) error {
 		err := d.start(ctx)
 		if err == nil {
 			a.result.Checkpoints[p.Source] = d.next
-			if d.next.Idempotent() {
+			if d.next.HasProducerID() {
 				a.result.ProducerIDs = append(a.result.ProducerIDs, d.next.ProducerID)
 			}
 		} else if storeFailure == nil {

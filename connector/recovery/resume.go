@@ -215,7 +215,7 @@ func sameMode(a, b offsets.Checkpoint) bool {
 func (d *decision) filterChanged(ctx context.Context) error {
 	const reason = "the filter, transform, isolation or delivery setting was changed"
 	sameIsolation := d.at.Mode.ReadUncommitted == d.next.Mode.ReadUncommitted
-	if d.at.TargetOffset < 0 || !sameIsolation || !d.at.Idempotent() { // only a producer ID identifies the records to compare
+	if d.at.TargetOffset < 0 || !sameIsolation || !d.at.HasProducerID() { // only a producer ID identifies the records to compare
 		d.warnIfUnclean(reason)
 		return nil
 	}

@@ -443,7 +443,7 @@ func (d *localDirection) findCopies(
 		// After a loss on the standby, the offset map still has the lost offsets, and any record can be stored there now.
 		// LostOffsets does not show where the loss starts, because an application may have written before the worker.
 		// Without a producer ID, nothing identifies the copies.
-		if fit != (offsets.Fit{}) || checkpoint.LostOffsets > 0 || !checkpoint.Idempotent() {
+		if fit != (offsets.Fit{}) || checkpoint.LostOffsets > 0 || !checkpoint.HasProducerID() {
 			continue
 		}
 

@@ -412,7 +412,7 @@ func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
 	for _, p := range observed.Partitions {
 		part := observed.Cut(p)
 		log := observed.Target.Of(part.Target)
-		if !describesTarget(observed, p) || !part.Checkpoint.Idempotent() {
+		if !describesTarget(observed, p) || !part.Checkpoint.HasProducerID() {
 			continue
 		}
 		end, searchable := endOfCopies(observed, &part)

@@ -53,7 +53,7 @@ func (r *round) purgeLimit(source route.Partition) route.Offset {
 		return 0
 	}
 	// Without a producer ID, the copies cannot be distinguished from the records of another writer.
-	if s.shared != "" || !c.Idempotent() {
+	if s.shared != "" || !c.HasProducerID() {
 		return 0
 	}
 

@@ -401,7 +401,7 @@ func (h *handover) plan(ctx context.Context, previous offsets.Store) (copies []o
 func (h *handover) fence(ctx context.Context, previous offsets.Store, copies []offsets.BeginRequest) {
 	var fences []offsets.BeginRequest
 	for i := range copies {
-		if at := copies[i].Next; !at.Idempotent() && !at.Clean && h.rejected[at.Partition.Topic] == nil {
+		if at := copies[i].Next; !at.HasProducerID() && !at.Clean && h.rejected[at.Partition.Topic] == nil {
 			at.ProducerEpoch = offsets.NextEpochWithoutID(at.ProducerEpoch)
 			fences = append(fences, offsets.BeginRequest{Old: &copies[i].Next, Next: at})
 		}

@@ -153,7 +153,7 @@ func New(cfg Config, now time.Time, c *offsets.Checkpoint) Machine {
 	m := Machine{cfg: cfg}
 	if !c.Clean { // the previous owner may have left batches in flight, or may still be producing
 		m.lateUntil = now.Add(cfg.LateWriteWindow)
-		if !c.Idempotent() { // the previous owner may send until its lease ends
+		if !c.HasProducerID() { // the previous owner may send until its lease ends
 			m.lateUntil = m.lateUntil.Add(LeaseTerm)
 		}
 	}

@@ -48,7 +48,7 @@ func (m *Machine) NextQuery(now time.Time, checkpoint *offsets.Checkpoint) (quer
 
 	m.queryInFlight = true
 	m.queryStarted = now
-	if !checkpoint.Idempotent() {
+	if !checkpoint.HasProducerID() {
 		return offsets.Query{Kind: offsets.QueryEnd, ProducerID: checkpoint.ProducerID}, due
 	}
 	query = offsets.Query{
@@ -74,7 +74,7 @@ func (m *Machine) NextQuery(now time.Time, checkpoint *offsets.Checkpoint) (quer
 // AwaitsLateWrites reports whether a lane without a producer ID must wait, because the target may still append a batch
 // from a closed connection. The broker would store that old batch after the lane's newer batches.
 func (m *Machine) AwaitsLateWrites(now time.Time, c *offsets.Checkpoint) bool {
-	return !c.Idempotent() && now.Before(m.lateUntil)
+	return !c.HasProducerID() && now.Before(m.lateUntil)
 }
 
 // NeedsLog reports whether the next query reads the target's log.
@@ -158,7 +158,7 @@ func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.Quer
 			result.TopicID, checkpoint.TargetTopicID))
 	case checkpoint.LostOffsets > 0:
 		return m.knownLoss(now, checkpoint, checkpoint.LostOffsets)
-	case !checkpoint.Idempotent(): // the end offset can show data loss, but not which records after the checkpoint are stored
+	case !checkpoint.HasProducerID(): // the end offset can show data loss, but not which records after the checkpoint are stored
 		m.expected = checkpoint.Sequence
 		if result.End < checkpoint.TargetOffset {
 			return m.endsTooEarly(now, checkpoint, result)

@@ -208,7 +208,7 @@ func readDenied(err error) bool { return errclass.Of(err) == errclass.Authorizat
 
 // mayBeCopy reports whether a target batch after a checkpoint can hold the source records that follow the checkpoint.
 func mayBeCopy(c *offsets.Checkpoint, b batch.Batch) bool {
-	return c.Idempotent() && c.HasProducer(b.ProducerID(), b.ProducerEpoch())
+	return c.HasProducerID() && c.HasProducer(b.ProducerID(), b.ProducerEpoch())
 }
 
 // recordsAfter returns the number of records from a checkpoint to the end of a batch of its producer epoch.
@@ -224,7 +224,7 @@ func readEnding(
 	switch {
 	case checkpoint.Padding.Active():
 		from = max(checkpoint.Padding.From, log.Start)
-	case checkpoint.SourceOffset >= 0 && checkpoint.TargetOffset < 0 && !checkpoint.Idempotent(): // nothing else relates the two logs
+	case checkpoint.SourceOffset >= 0 && checkpoint.TargetOffset < 0 && !checkpoint.HasProducerID(): // nothing else relates the two logs
 		from = log.End
 	}
 	from = min(from, log.End)

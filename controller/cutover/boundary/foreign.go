@@ -19,7 +19,7 @@ func (p *CutPartition) ForeignRanges(start route.Offset) []offsets.ForeignRange 
 // foreignBefore returns the foreign ranges before an ending. A failback starts after them, so the source never gets their
 // records.
 func (p *CutPartition) foreignBefore(ending *Ending, start route.Offset) []offsets.ForeignRange {
-	if !p.Checkpoint.Idempotent() { // no worker has written the offset map yet
+	if !p.Checkpoint.HasProducerID() { // no worker has written the offset map yet
 		return nil
 	}
 	ranges := p.ForeignRanges(start)
@@ -125,7 +125,7 @@ func kindOf(
 	err = log.Each(ctx, foreign.From, foreign.To, func(b batch.Batch) (bool, error) {
 		copies += int64(min(foreign.To, b.NextOffset()) - max(foreign.From, b.BaseOffset()))
 		switch {
-		case !checkpoint.Idempotent() || !checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()):
+		case !checkpoint.HasProducerID() || !checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()):
 			kind = offsets.GapForeign
 		case copies > foreign.Copies:
 			kind = offsets.GapSurplus

@@ -26,7 +26,7 @@ type Searched struct {
 // Unsearched returns the offsets after a position in the ranges that are too long for ForeignGaps. start is the log
 // start offset of the target.
 func (p *CutPartition) Unsearched(start route.Offset, searched Searched) (rest []route.Range) {
-	if !p.Checkpoint.Idempotent() || p.Checkpoint.TargetOffset-start <= maxUnprovenOffsets {
+	if !p.Checkpoint.HasProducerID() || p.Checkpoint.TargetOffset-start <= maxUnprovenOffsets {
 		return nil
 	}
 	for _, r := range p.ForeignRanges(start) {
@@ -62,7 +62,7 @@ func (p *CutPartition) UnreportedForeign(start route.Offset) func(batch.Batch) b
 // records, it can have stored such a batch before the checkpoint's target offset.
 func (p *CutPartition) FollowsCheckpoint(b batch.Batch) bool {
 	c := &p.Checkpoint
-	sameEpoch := c.Idempotent() && b.ProducerID() == c.ProducerID && b.ProducerEpoch() == c.ProducerEpoch
+	sameEpoch := c.HasProducerID() && b.ProducerID() == c.ProducerID && b.ProducerEpoch() == c.ProducerEpoch
 	return sameEpoch && recordsAfter(c, b) > 0
 }
 

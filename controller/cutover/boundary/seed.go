@@ -82,7 +82,7 @@ func InNextEpoch(seed offsets.Checkpoint, old *offsets.Checkpoint, keepID bool) 
 	}
 
 	seed.ProducerEpoch = newest + 1
-	if keepID && old.Idempotent() {
+	if keepID && old.HasProducerID() {
 		seed.ProducerID = old.ProducerID
 		seed.Owners = old.Owners
 	}

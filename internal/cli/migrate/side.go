@@ -112,7 +112,7 @@ func dropForeign(snapshot *state.Snapshot) error {
 		switch {
 		case !checkpoint.Foreign:
 			own = append(own, checkpoint)
-		case mirrored[checkpoint.Partition.Topic], checkpoint.Idempotent():
+		case mirrored[checkpoint.Partition.Topic], checkpoint.HasProducerID():
 			return fmt.Errorf("the offset of %s was written by another program, such as uReplicator; "+
 				"mirror that partition once with Causeway, and try again", checkpoint.Partition)
 		}

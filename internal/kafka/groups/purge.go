@@ -168,6 +168,6 @@ func (p Purge) endOfCopies(ctx context.Context, log logscan.Log) (route.Offset, 
 // isContiguousUpTo reports whether the route's sequence numbers account for every offset from one of its batches to its
 // checkpoint. No other producer can then have written in between, so the usual purge reads only one batch.
 func isContiguousUpTo(c *offsets.Checkpoint, b batch.Batch) bool {
-	sameEpoch := c.Idempotent() && b.ProducerEpoch() == c.ProducerEpoch
+	sameEpoch := c.HasProducerID() && b.ProducerEpoch() == c.ProducerEpoch
 	return sameEpoch && offsets.Ahead(b.BaseSequence(), c.Sequence) == int64(c.TargetOffset-b.BaseOffset())
 }

@@ -173,7 +173,7 @@ func (s *Store) targetOf(c *offsets.Checkpoint) route.Partition {
 // may be copies too, for example after a failback or with at-least-once delivery, and the takeover would copy them again.
 // Both logs must also still have those records, because the takeover may have to compare them.
 func canTakeOver(c *offsets.Checkpoint, source, target wire.LogOffsets, producers wire.Producers) bool {
-	if source.Err != nil || source.Start > c.SourceOffset || target.Start > c.TargetOffset || !c.Idempotent() {
+	if source.Err != nil || source.Start > c.SourceOffset || target.Start > c.TargetOffset || !c.HasProducerID() {
 		return false
 	}
 	for _, p := range producers.Active {

@@ -106,7 +106,7 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 			pending.err = err
 		// An unchanged checkpoint without a producer ID is written if it was compared only with the cache. Its commit
 		// renews a lease, and only the write shows that no other worker has replaced the checkpoint.
-		case now.checkpoint != nil && now.checkpoint.Equal(next) && (next.Idempotent() || !now.cached):
+		case now.checkpoint != nil && now.checkpoint.Equal(next) && (next.HasProducerID() || !now.cached):
 			pending.done = true
 		default:
 			text, err := json.Marshal(next)
