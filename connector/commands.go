@@ -147,6 +147,23 @@ func (c *Commands) SetAgreement(ctx context.Context, disagreement func(handler.T
 // SetLimits sets the rate limits for all partitions together.
 func (c *Commands) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 
+// updateShared gives each lane the `shared` setting of its topic after a reload.
+func (c *Commands) updateShared() {
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	shared := map[string]bool{} // matching the rules for each partition would hold the lock for much longer
+	for source, p := range c.table.parts {
+		if p.state != running {
+			continue
+		}
+		if _, known := shared[source.Topic]; !known {
+			topic, _ := c.handler.Topic(source.Topic) // a running topic can be mapped
+			shared[source.Topic] = topic.Shared
+		}
+		p.lane.SetShared(shared[source.Topic])
+	}
+}
+
 // limitAssignedTopics applies the rate limits of the rules after a reload, and removes those that no longer apply.
 func (c *Commands) limitAssignedTopics() {
 	c.table.mu.Lock()

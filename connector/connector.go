@@ -237,11 +237,12 @@ func sendLatest(to chan admin.Moment, latest admin.Moment) {
 func (c *Connector) BeginShutdown() { c.drainer.shutdownStart.CompareAndSwap(nil, new(time.Now())) }
 
 // Reconfigure applies a reloaded configuration. It updates the topic selection, which is used for loop detection and
-// for merged topics, and applies the Handler's current topic rate limits. Calls must not overlap.
+// for merged topics, and applies the Handler's current rate limits and `shared` settings. Calls must not overlap.
 func (c *Connector) Reconfigure(selection lineage.Selection) {
 	c.loops.SetSelection(&selection)
 	c.topics.SetSelection(&selection)
 	c.Commands.limitAssignedTopics()
+	c.Commands.updateShared()
 }
 
 // SetTransactionStallTimeout changes Config.TransactionStallTimeout. The new value also applies to the transactions that

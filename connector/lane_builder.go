@@ -34,7 +34,7 @@ func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, part *part
 	plan := mirror.Plan{
 		Source:         part.source,
 		Target:         pair.TargetOf(part.source),
-		Shared:         pair.SharesTarget(part.source),
+		Merged:         pair.MergesTarget(part.source),
 		Records:        pair.Mapping.Records,
 		IDExpiration:   pair.IDExpiration,
 		FetchResumed:   b.fetchers.Resumed,
@@ -111,6 +111,7 @@ func (b *laneBuilder) startLane(
 	if b.table.suspended {
 		lane.Suspend()
 	}
+	lane.SetShared(mapping.Shared)
 	lane.Pause(b.table.pausedLocked(part.source))
 	b.table.updateSpillHoldLocked(part)
 	// Attach the lane to the producer and the fetcher while holding the lock. Otherwise the partition could be stopped

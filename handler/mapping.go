@@ -277,17 +277,17 @@ func (e *AlignmentError) Error() string {
 // Alignment maps the partitions of one source topic to those of its target topic.
 type Alignment struct {
 	Counts      route.PartitionCounts
-	topicShared bool // another source topic is mapped to the same target topic
+	topicMerged bool // another source topic is mapped to the same target topic
 }
 
 // Target returns the target partition of source partition p, which must exist in the source topic.
 //
-// The result "shared" is true if other source partitions may write to the same target partition. Partition p then needs
+// The result "merged" is true if other source partitions may write to the same target partition. Partition p then needs
 // its own producer ID, because a broker tracks one sequence per producer ID and partition. The check is conservative:
 // it uses only the configuration and the partition counts. Call Align again after partitions are added to either topic,
 // because both results can change.
-func (a Alignment) Target(p int32) (target int32, shared bool) {
-	return p % a.Counts.Target, a.topicShared || a.Counts.Merges(p)
+func (a Alignment) Target(p int32) (target int32, merged bool) {
+	return p % a.Counts.Target, a.topicMerged || a.Counts.Merges(p)
 }
 
 // Align maps source partition i to target partition i. The target topic may have more partitions than the source topic.
@@ -306,5 +306,5 @@ func (h *Handler) Align(topic string, sourcePartitions, targetPartitions int32) 
 			TargetPartitions: targetPartitions,
 		}
 	}
-	return Alignment{Counts: counts, topicShared: mapped.Merged}, nil
+	return Alignment{Counts: counts, topicMerged: mapped.Merged}, nil
 }

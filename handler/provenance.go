@@ -55,7 +55,7 @@ func NewProvenance(source, target Location) (*Provenance, error) {
 	if p.namesTarget(p.header) {
 		//nolint:err113 // only displayed
 		return nil, fmt.Errorf("route.loops: drop cannot tell topic %s on the source from that on the target, "+
-			"because both clusters have the cluster ID %s and no topic IDs (KIP-516) differ; "+
+			"because both clusters have the cluster ID %s and the topic IDs (KIP-516) are missing or equal; "+
 			"use refuse, and rename the copies with route.topics.rename", source.Topic, source.ClusterID)
 	}
 	return p, nil

@@ -35,8 +35,8 @@ type Plan struct {
 	// SourceMarks returns the data that is stored in the checkpoint to detect later that the source topic was
 	// recreated. It must not block. If it is nil, the checkpoint keeps its current SourceMarks.
 	SourceMarks func() route.LogMarks
-	// Shared is true if other source partitions may be copied to the same target partition.
-	Shared bool
+	// Merged is true if the route may copy other source partitions to the same target partition.
+	Merged bool
 	// Align makes the lane fill holes with abort markers, so that records keep their offsets. It needs a producer
 	// ID.
 	Align bool
@@ -289,6 +289,14 @@ func (l *Lane) Resume() { l.setHold(holdSuspended, false) }
 // Pause stops the lane's fetches, sends and queries at an operator's request, or resumes them if on is false. Responses
 // to batches in flight are still processed. It is idempotent.
 func (l *Lane) Pause(on bool) { l.setHold(holdPaused, on) }
+
+// SetShared sets whether the configuration declares other writers of the target topic. The lane does not report their
+// records.
+func (l *Lane) SetShared(shared bool) {
+	l.lock()
+	defer l.mu.Unlock()
+	l.check.shared = shared
+}
 
 // setHold adds or removes a hold.
 //

@@ -181,6 +181,7 @@ type offsetChecker struct {
 	checkpoint *offsets.Checkpoint
 	mapped     *mapTracker
 	report     *reporter
+	shared     bool // see Lane.SetShared
 	// shifted is true while the checkpoint's target offset may be stale, so that a higher offset does not prove that
 	// there is another producer. The next acknowledgement clears it.
 	shifted bool
@@ -217,7 +218,9 @@ func (k *offsetChecker) unresolved() *unexpectedRange {
 }
 
 // othersExpected reports whether the lane is not meant to be the only producer of the target partition.
-func (k *offsetChecker) othersExpected() bool { return k.plan.Shared || k.plan.Returned != nil }
+func (k *offsetChecker) othersExpected() bool {
+	return k.shared || k.plan.Merged || k.plan.Returned != nil
+}
 
 // foreignWriter suspects another producer on the target partition if a batch was stored at a higher offset than expected.
 // It does not check the first batch of a producer epoch, because this route may have written the extra records itself in
@@ -281,7 +284,7 @@ func (k *offsetChecker) epochStart(e *entry, base route.Offset) {
 // the target are probably the first copies of the records that the lane has just sent again.
 func (k *offsetChecker) resentWithoutID(base route.Offset) {
 	c := k.checkpoint
-	if extra := base - c.TargetOffset; extra > 0 && c.TargetOffset >= 0 && k.shifted && !k.plan.Shared {
+	if extra := base - c.TargetOffset; extra > 0 && c.TargetOffset >= 0 && k.shifted && !k.othersExpected() {
 		k.report.duplicatesPossible(c.SourceOffset, c.SourceOffset,
 			"records were sent again with at-least-once delivery, and the target has probably stored them twice",
 			fmt.Sprintf("the target has %d unacknowledged records from target offset %d on", extra, c.TargetOffset))

@@ -24,7 +24,7 @@ func TestForeignWriterByPolicy(t *testing.T) {
 	}{
 		"continue":            {Plan{On: &Policies{ForeignWriter: Continue}}, 1, false},
 		"halt":                {Plan{On: &Policies{ForeignWriter: Halt}}, 1, true},
-		"a shared target":     {Plan{On: &Policies{ForeignWriter: Halt}, Shared: true}, 0, false},
+		"merged partitions":   {Plan{On: &Policies{ForeignWriter: Halt}, Merged: true}, 0, false},
 		"two-way replication": {Plan{On: &Policies{ForeignWriter: Continue}, Returned: func(*batch.Record) bool { return false }}, 0, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 // firstContinuity returns the continuity of a partition's first checkpoint.
 func (a *attempt) firstContinuity(part *newPartition) route.Continuity {
-	// With modulo and in a two-way mirror, the target is expected to have other records. SharesTarget is not enough,
+	// With modulo and in a two-way mirror, the target is expected to have other records. MergesTarget is not enough,
 	// because it is also true for a mapping whose target topic only might have another source.
 	modulo := a.pair.Alignment.Counts.Merges(part.Source.Partition)
 	first := route.Continuity{

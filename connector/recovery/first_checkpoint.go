@@ -74,7 +74,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			return err
 		}
 		firsts = append(firsts, offsets.BeginRequest{Old: a.fullCopies[part.Source], Next: first})
-		if part.targetEnd > 0 && !part.committed && !a.pair.SharesTarget(part.Source) {
+		if part.targetEnd > 0 && !part.committed && !a.pair.MergesTarget(part.Source) {
 			written = append(written, part.Source)
 		}
 	}
@@ -272,7 +272,7 @@ func (a *attempt) setFirstProducer(ctx context.Context, first *offsets.Checkpoin
 		// The rebuild left the partition empty, so it has no copies of an earlier mirror. The leader must search all of it.
 		first.ProducerStart = offsets.ProducerStart{}
 	}
-	if rebuilt && first.TargetOffset == 0 && !a.pair.SharesTarget(first.Partition) {
+	if rebuilt && first.TargetOffset == 0 && !a.pair.MergesTarget(first.Partition) {
 		first.ProducerEpoch = seed.ProducerEpoch
 		first.ProducerStart.ProducerEpoch = seed.ProducerEpoch
 		if seed.HasProducerID() {
@@ -293,7 +293,7 @@ func (a *attempt) firstProducerID(ctx context.Context, p route.Partition, target
 	switch {
 	case a.cfg.AtLeastOnce:
 		return noProducerID, nil
-	case a.pair.SharesTarget(p): // a target partition tracks only one sequence for each producer ID
+	case a.pair.MergesTarget(p): // a target partition tracks only one sequence for each producer ID
 		return a.allocateProducerID(ctx)
 	case targetEnd == 0: // the broker tracks each partition's sequence separately, so partitions can share one ID
 		r, err := a.ProducerID(ctx)

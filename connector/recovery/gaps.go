@@ -147,7 +147,7 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 }
 
 // storeRepeated stores the copies that follow the checkpoint on the target, because a new producer epoch at the same source
-// offset copies their records again. The leader could not count these duplicates in a shared target partition, or if the
+// offset copies their records again. The leader could not count these duplicates in a copy-only topic, or if the
 // source has offsets without records. With at-least-once delivery, the user has chosen duplicates. from is the first target
 // offset that can have such a copy.
 func (d *decision) storeRepeated(ctx context.Context, from route.Offset) error {

@@ -159,7 +159,7 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 	d.reposition(result.resume)
 	d.next.TargetOffset = result.targetEnd
 	d.hasHoles = result.tail.Found && !result.dense
-	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
+	if d.at.ProducerID >= 0 || !result.ours || d.pair.MergesTarget(d.source) {
 		return result, nil
 	}
 

@@ -208,7 +208,7 @@ func (a *attempt) newSearcher(ctx context.Context, source route.Partition) (*tar
 		twoWay:        a.cfg.DropLoops,
 		earlier:       a.earlier,
 	}
-	if a.pair.SharesTarget(source) {
+	if a.pair.MergesTarget(source) {
 		searcher.others = producers.stored
 	} else {
 		maps.Copy(searcher.ours, producers.stored)

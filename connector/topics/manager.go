@@ -329,10 +329,10 @@ func (p *Pair) CanKeepOffsets(source route.Partition) bool {
 	return !p.merged && !p.Alignment.Counts.Merges(source.Partition)
 }
 
-// SharesTarget reports whether other source partitions may be copied into the same target partition, now or later.
-func (p *Pair) SharesTarget(source route.Partition) bool {
-	_, shared := p.Alignment.Target(source.Partition)
-	return shared
+// MergesTarget reports whether other source partitions may be copied into the same target partition, now or later.
+func (p *Pair) MergesTarget(source route.Partition) bool {
+	_, merged := p.Alignment.Target(source.Partition)
+	return merged
 }
 
 // Groups maps a target topic to the source topics that this worker mirrors into it.

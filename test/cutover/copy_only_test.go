@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -42,7 +44,7 @@ func TestRouteWithOnlyCopyOnlyTopicsIsNotAssessed(t *testing.T) {
 		"modulo":        {topics: ", partition_mismatch: modulo"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T, w *world) {
+			simulate(t, func(_ *testing.T, w *world) {
 				w.route = row.route
 				w.topics += row.topics
 				for _, topic := range []string{"east", "west"} {
@@ -172,5 +174,28 @@ func TestRebuildDoesNotDeleteATopicThatHasBecomeShared(t *testing.T) {
 		deletions.Remove()
 		m.refused(status.RebuildImpossible, cutover.Rebuild, "orders")
 		require.Equal(t, id, w.b.fake.TopicInfo("orders").TopicID)
+	})
+}
+
+func TestAnotherWriterOfASharedTopicRaisesNoAlarm(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		const clicksRule = "{match: clicks, shared: true}"
+		w.route = "on: {foreign_writer: halt}"
+		w.topics += ", rules: [" + clicksRule + "]"
+		w.a.create("clicks", 1)
+		w.a.create("views", 1)
+		m := w.run()
+		m.awaitReadiness(status.Ready)
+		w.reload(m, clicksRule+", {match: views, shared: true}", events.ConfigReloaded)
+
+		for range 3 {
+			for _, topic := range []string{"clicks", "views"} {
+				w.a.produce(topic, 1)
+				w.b.produce(topic, 1)
+			}
+			m.caughtUp()
+			testkit.Sleep(t.Context(), time.Minute)
+		}
+		m.requireNoSurprise()
 	})
 }
