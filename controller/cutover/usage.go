@@ -10,17 +10,38 @@ import (
 
 // Sides says on which cluster the applications of a direction's topics are. The maps lead from source to target topics.
 type Sides struct {
-	Mirrored map[string]string // on the source
+	Mirrored map[string]string // the standbys, on the source
 	Promoted map[string]string // on the target, because the opposite direction has not moved them back
 	// Unsettled lists the target topics of those promoted topics that are neither failed back nor retired.
 	Unsettled []string
 
+	copyOnly   map[string]string // see onSource
+	failedOver bool              // the source may be lost
 	// permit returns an error if the direction's configuration does not allow a topic, which then only stored state claims.
 	permit func(topic, target string) error
 }
 
 func newSides(of *snapshot) *Sides {
-	return &Sides{Mirrored: map[string]string{}, Promoted: map[string]string{}, permit: of.permit}
+	found := &Sides{
+		Mirrored: map[string]string{},
+		Promoted: map[string]string{},
+		copyOnly: map[string]string{},
+		permit:   of.permit,
+	}
+	for _, record := range of.Promoted {
+		found.failedOver = found.failedOver || record.Kind == string(Failover)
+	}
+	return found
+}
+
+// onSource returns the topics whose applications use the source. Copy-only topics do not count once a failover has
+// moved all others: no cutover can move them, so they would keep the companion on the lost cluster.
+func (s *Sides) onSource() map[string]string {
+	topics := maps.Clone(s.Mirrored)
+	if len(topics) > 0 || !s.failedOver {
+		maps.Copy(topics, s.copyOnly)
+	}
+	return topics
 }
 
 // Neighbor is another direction that shares the system of Deps.Companion.
@@ -41,8 +62,8 @@ func (d directions) sides() *Sides {
 			found.Mirrored[name] = topic.Target
 		}
 	}
-	for name := range d.own.copyOnly { // their applications stay on the source, and their copies need the companion too
-		found.Mirrored[name] = d.own.targetName(name)
+	for name := range d.own.copyOnly {
+		found.copyOnly[name] = d.own.targetName(name)
 	}
 	for name, record := range d.own.Promoted {
 		if !d.movedBack(record) {
@@ -62,7 +83,6 @@ type ownUsage struct {
 	// promotions has all promoted topics, also those that have moved back.
 	promotions map[string]string
 	discovers  bool // the direction may still add topics of the source
-	failedOver bool // the source may be lost
 }
 
 func ownUsageOf(both directions) *ownUsage {
@@ -73,7 +93,6 @@ func ownUsageOf(both directions) *ownUsage {
 	}
 	for name, record := range both.own.Promoted {
 		own.promotions[name] = record.Target
-		own.failedOver = own.failedOver || record.Kind == string(Failover)
 	}
 	return own
 }
@@ -106,11 +125,12 @@ func usageAfter(env *environment, data *planData) companion.Usage {
 }
 
 func combineUsage(env *environment, both directions, own *ownUsage) companion.Usage {
+	onSource := own.onSource()
 	usage := companion.Usage{
-		Mirrored:    own.permittedOnly(own.Mirrored),
+		Mirrored:    own.permittedOnly(onSource),
 		Moved:       own.permittedOnly(own.promotions),
 		HasPromoted: len(own.promotions) > 0,
-		OnSource:    companion.Users{Topics: slices.Collect(maps.Keys(own.Mirrored))},
+		OnSource:    companion.Users{Topics: slices.Collect(maps.Keys(onSource))},
 		OnTarget:    companion.Users{Topics: slices.Collect(maps.Values(own.Promoted))},
 	}
 	if own.discovers {
@@ -159,7 +179,7 @@ func addParallel(usage *companion.Usage, other Neighbor) {
 		usage.OnTarget.Routes = append(usage.OnTarget.Routes, other.Route)
 		return
 	}
-	usage.OnSource.Topics = slices.AppendSeq(usage.OnSource.Topics, maps.Keys(other.Sides.Mirrored))
+	usage.OnSource.Topics = slices.AppendSeq(usage.OnSource.Topics, maps.Keys(other.Sides.onSource()))
 	for name, target := range other.Sides.Promoted {
 		usage.OnTarget.Topics = append(usage.OnTarget.Topics, target)
 		if other.Sides.permit(name, target) == nil {
@@ -177,7 +197,7 @@ func addOpposed(usage *companion.Usage, other Neighbor, failedOver bool) {
 		usage.OnTarget.Routes = append(usage.OnTarget.Routes, other.Route)
 	} else {
 		onSource.Topics = other.Sides.Unsettled
-		for target, name := range other.Sides.Mirrored {
+		for target, name := range other.Sides.onSource() {
 			usage.OnTarget.Topics = append(usage.OnTarget.Topics, target)
 			if other.Sides.permit(target, name) == nil {
 				addMoved(usage, name, target)

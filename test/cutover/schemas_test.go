@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -230,6 +231,38 @@ func TestStatusReportsAnActiveRegistryThatHasLostItsPlaceholder(t *testing.T) {
 		testkit.AwaitTrue(t, func() bool {
 			_, reserved := b.SchemaByID(3_000_000)
 			return reserved
+		})
+	})
+}
+
+// No cutover can move a copy-only topic, so it must not keep the registry on a lost cluster.
+func TestCopyOnlyTopicKeepsTheRegistryAfterAPromoteButNotAfterAFailover(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		a, b := w.registries(oneRoute)
+		w.file = strings.Replace(w.file, "payments]", "payments], rules: [{match: payments, shared: true}]", 1)
+		p := w.run()
+		p.awaitProblems()
+		require.Contains(t, codes(p.do(cutover.Promote).Warnings), status.RegistryShared)
+		require.Equal(t, "IMPORT", b.Mode(""))
+		p.do(cutover.Undo)
+
+		plan := p.complete(accepting(cutover.Failover, status.SourceReachable))
+		require.NotContains(t, codes(plan.Warnings), status.RegistryShared)
+		require.Equal(t, "READWRITE", b.Mode(""))
+		onStandby := w.register(b, "orders", "Next")
+
+		p.do(cutover.Failback)
+		reverse := p.in(route.Reverse)
+		reverse.caughtUp()
+		reverse.promoteAndReverse()
+		requireID(t, a, onStandby)
+		require.Equal(t, "READWRITE", a.Mode(""))
+		require.Equal(t, "IMPORT", b.Mode(""))
+
+		ofCopy := w.register(a, "payments", "Next")
+		testkit.AwaitTrue(t, func() bool {
+			_, copied := b.SchemaByID(ofCopy)
+			return copied
 		})
 	})
 }
