@@ -105,20 +105,25 @@ type draft struct {
 	notes    finding.Set // see attempt.notes
 }
 
+// applyRepeated makes the changes that a request can still make although its cutover is done.
+func (d *draft) applyRepeated(ctx context.Context) error {
+	if err := d.cancelReplaced(ctx); err != nil {
+		return err
+	}
+	if err := d.acceptGaps(ctx, d.chosen.names); err != nil {
+		return err
+	}
+	return endDiscovery(ctx, d.leader.env.promotions, &d.data)
+}
+
 // repeat responds to a request for a cutover that is done. Without an earlier plan, it builds the report from the
 // stored promotions.
 func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, err error) {
 	env := d.leader.env
 	endsDiscovery := d.data.WholeRoute && env.promotions.State().Patterns == history.PatternsHere
 	changes := endsDiscovery || len(d.replaced) > 0 || d.req.acceptsGaps()
-	if !d.req.DryRun { // the request can still accept gaps, or end discovery
-		if err = d.cancelReplaced(ctx); err != nil {
-			return Plan{}, err
-		}
-		if err = d.acceptGaps(ctx, d.chosen.names); err != nil {
-			return Plan{}, err
-		}
-		if err = endDiscovery(ctx, env.promotions, &d.data); err != nil {
+	if !d.req.DryRun {
+		if err = d.applyRepeated(ctx); err != nil {
 			return Plan{}, err
 		}
 	}

@@ -77,7 +77,7 @@ func (e *Expiry) classify(ctx context.Context, observed *observe.Observation, al
 	undecided := e.readRetention(ctx, all)
 	undecided = e.checkRetentionMs(ctx, observed.Source, undecided)
 	undecided = e.checkRetentionBytes(ctx, observed.Target, undecided)
-	e.confirm(ctx, observed, undecided)
+	e.confirm(ctx, undecided)
 }
 
 func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (undecided []*expiryCheck) {
@@ -180,7 +180,7 @@ func (e *Expiry) checkRetentionBytes(
 }
 
 // confirm reads the source until it finds a record that the target should have.
-func (e *Expiry) confirm(ctx context.Context, observed *observe.Observation, all []*expiryCheck) {
+func (e *Expiry) confirm(ctx context.Context, all []*expiryCheck) {
 	if len(all) == 0 {
 		return
 	}

@@ -85,7 +85,7 @@ func (d *deletions) due(facts *Facts) map[int64][]deletion {
 
 func (f *Facts) deletionOf(p route.Partition) (found deletion, exists bool) {
 	checkpoint := f.Checkpoints[p]
-	to := route.Partition{Topic: f.Targets[p.Topic], Partition: checkpoint.TargetPartition()}
+	to := route.Partition{Topic: f.Targets[p.Topic], Partition: p.Partition}
 	source := f.Source.Of(p)
 	target := f.Target.Of(to)
 	start := min(source.Start, checkpoint.SourceOffset)

@@ -261,7 +261,7 @@ func (s *partitionStates) begin(class sizeClass, cancel context.CancelFunc) *com
 
 	next.running = &comparison{checkpoint: next.checkpoint, gaps: next.gaps, deletedEarly: next.risk.deletedTo > 0}
 	next.running.source.partition = next.checkpoint.Partition
-	next.running.target.partition = route.Partition{Topic: next.target, Partition: next.checkpoint.TargetPartition()}
+	next.running.target.partition = route.Partition{Topic: next.target, Partition: next.checkpoint.Partition.Partition}
 	next.cancel = cancel
 	next.last.sourceEnd = next.sourceEnd
 	return next.running

@@ -42,10 +42,11 @@ func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
 
 // inLogsOf reports whether a gap is in the source partition or in the target partition of a checkpoint.
 func inLogsOf(checkpoint *offsets.Checkpoint, gap offsets.Gap) bool {
+	topicID := checkpoint.SourceTopicID
 	if gap.OnTarget {
-		return gap.Partition == checkpoint.TargetPartition() && !gap.TopicID.Differs(checkpoint.TargetTopicID)
+		topicID = checkpoint.TargetTopicID
 	}
-	return gap.Partition == checkpoint.Partition.Partition && !gap.TopicID.Differs(checkpoint.SourceTopicID)
+	return gap.Partition == checkpoint.Partition.Partition && !gap.TopicID.Differs(topicID)
 }
 
 // none reports whether the keys are equal whatever the configs of the topic are.

@@ -64,7 +64,7 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 		change.Desired = desired[key]
 		switch {
 		case !synced && cfg.Configs.Agrees(topic.sourceConfigs, topic.target, key),
-			synced && topic.keepsSizeLimit(cfg, &change):
+			synced && keepsSizeLimit(cfg, &change):
 			continue
 		case !synced:
 			change.skip(topic.notSynced(cfg, &change))
@@ -238,7 +238,7 @@ func planStandby(cfg Config, topic *topicConfigs) (changes []Change, next topicc
 
 // keepsSizeLimit reports whether a change would lower max.message.bytes although the mirror may need the current value.
 // The source can still hold records from before its own limit was lowered, and a worker may have raised the limit.
-func (t *topicConfigs) keepsSizeLimit(cfg Config, c *Change) bool {
+func keepsSizeLimit(cfg Config, c *Change) bool {
 	current, _ := strconv.Atoi(c.Current)
 	desired, _ := strconv.Atoi(c.Desired)
 	mayBeNeeded := cfg.RaisesSizeLimit || cfg.Configs.Overrides[c.Name] == ""

@@ -52,9 +52,9 @@ type Deps struct {
 	SourceCluster, TargetCluster string
 	// TargetName returns a topic's name on the target, or "" if only the workers know it.
 	TargetName func(topic string) string
-	// CopyOnly returns status.Facts.CopyOnly, and CopiesOnly returns status.Facts.CopiesOnly.
-	CopyOnly   func() map[string]route.CopyOnly
-	CopiesOnly func() bool
+	// CopyOnly returns status.Facts.CopyOnly, and CopyOnlyByDefault returns status.Facts.CopyOnlyByDefault.
+	CopyOnly          func() map[string]route.CopyOnly
+	CopyOnlyByDefault func() bool
 	// Ignored returns the entries of route.readiness.ignore.
 	Ignored func() []status.Ignore
 	// CatalogProblem returns the reason why the list of routes may be incomplete, or nil.
@@ -134,15 +134,15 @@ func (c *Collector) evaluate() *status.Status {
 	known := c.deps.Workers.Current()
 	now := time.Now()
 	facts := status.Facts{
-		RouteName:  c.deps.RouteName,
-		SourceName: c.deps.SourceCluster,
-		TargetName: c.deps.TargetCluster,
-		Self:       c.deps.ID,
-		CopiesOnly: c.deps.CopiesOnly(),
-		Process:    status.Observed(now, c.processConditions()...),
-		Reports:    map[string]*status.Report{},
-		Source:     reachability(c.deps.Source, now),
-		Target:     reachability(c.deps.Target, now),
+		RouteName:         c.deps.RouteName,
+		SourceName:        c.deps.SourceCluster,
+		TargetName:        c.deps.TargetCluster,
+		Self:              c.deps.ID,
+		CopyOnlyByDefault: c.deps.CopyOnlyByDefault(),
+		Process:           status.Observed(now, c.processConditions()...),
+		Reports:           map[string]*status.Report{},
+		Source:            reachability(c.deps.Source, now),
+		Target:            reachability(c.deps.Target, now),
 	}
 	if term, err := c.deps.Term(); err == nil {
 		c.addLeaderFacts(&facts, term, known, now)

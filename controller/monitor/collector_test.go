@@ -29,16 +29,16 @@ import (
 // withoutFeatures returns the collector of a controller that has no Kafka clusters and no checkpoint store.
 func withoutFeatures(election Election, workers *reports.Poller, id string) *Collector {
 	return NewCollector(Deps{
-		ID:             id,
-		Term:           election.Term,
-		Leader:         NewLeaderWatch(id, election),
-		Workers:        workers,
-		Progress:       &Progress{},
-		TargetName:     func(string) string { return "" },
-		CopyOnly:       func() map[string]route.CopyOnly { return nil },
-		CopiesOnly:     func() bool { return false },
-		Ignored:        func() []status.Ignore { return nil },
-		CatalogProblem: func() error { return nil },
+		ID:                id,
+		Term:              election.Term,
+		Leader:            NewLeaderWatch(id, election),
+		Workers:           workers,
+		Progress:          &Progress{},
+		TargetName:        func(string) string { return "" },
+		CopyOnly:          func() map[string]route.CopyOnly { return nil },
+		CopyOnlyByDefault: func() bool { return false },
+		Ignored:           func() []status.Ignore { return nil },
+		CatalogProblem:    func() error { return nil },
 	})
 }
 

@@ -1723,6 +1723,7 @@
   remedy: >-
     None. To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`. Then run
     `causeway groups sync GROUP --route ROUTE` for each of its groups, and `causeway topics remove TOPIC --route ROUTE`.
+    Set its write ACLs and `min.insync.replicas` on the target yourself.
   details: >-
     The message has the reason. A copy-only topic keeps its health, its lag and its recovery point. A cutover of the whole
     route leaves it alone, so it is still copied afterwards.
@@ -2118,7 +2119,8 @@
   summary: applications on both clusters will share the schemas, and only one registry can assign their IDs
   remedy: >-
     The registry moves with the last topic. Until then, let the producers on both clusters use the registry that the message
-    names as writable. A registry in IMPORT mode serves consumers, but rejects new schemas.
+    names as writable. A registry in IMPORT mode serves consumers, but rejects new schemas. A copy-only topic has moved
+    when you have removed it from the route.
   in:
     failover:
       remedy: >-
@@ -2187,6 +2189,7 @@
       summary: the clients of gateways use {target}, and an undo cannot move them
       remedy: >-
         Run `causeway failback --route ROUTE`, and then `causeway promote --reverse --to SOURCE --route ROUTE`.
+        That does not copy the records that only {source} has. To keep them, remove the gateways, and repeat the undo.
 - code: topic_used_by_other_gateway
   severity: warning
   summary: clients use the topics through the gateways of route {name}, which do not move

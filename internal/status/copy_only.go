@@ -17,7 +17,7 @@ func (f *Facts) assessed(conditions []Condition) bool {
 	case Has(conditions, PartialView) && f.Last != nil:
 		return f.Last.Failover != NotAssessed
 	case Has(conditions, PartialView) || len(f.Expected) == 0:
-		return !f.CopiesOnly
+		return !f.CopyOnlyByDefault
 	case len(f.CopyOnly) == 0:
 		return true
 	}

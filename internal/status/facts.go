@@ -37,9 +37,9 @@ type Facts struct {
 	Expected []Expected
 	// CopyOnly has the topics of Expected that are only copied, each with the reason. Only the leader knows them.
 	CopyOnly map[string]route.CopyOnly
-	// CopiesOnly is true if the configuration makes each topic copy-only, unless a rule says otherwise. It decides about
+	// CopyOnlyByDefault is true if the configuration makes each topic copy-only, unless a rule says otherwise. It decides about
 	// the readiness while no topic is known.
-	CopiesOnly bool
+	CopyOnlyByDefault bool
 	// Origins has the value discovered or manual for each topic whose origin is known. It is nil unless the process is
 	// the leader.
 	Origins map[string]string

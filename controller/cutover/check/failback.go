@@ -96,7 +96,7 @@ func (r *Reversal) deletedSinceCutover(name string) (deleted []offsets.Gap) {
 	return deleted
 }
 
-// Reversible checks that the topics which are not rebuilt can do without that.
+// Reversible checks that the topics can be mirrored back without a rebuild. It skips the topics in rebuilt.
 func Reversible(measured *gaps.Measurement, rebuilt map[string]bool) (*Reversal, finding.Set) {
 	var found finding.Set
 	inFull := map[string]observe.Topic{}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"sort"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
@@ -146,13 +145,6 @@ func (o *Observation) WithReplacement() *Observation {
 
 // Names returns the source topics, sorted.
 func (o *Observation) Names() []string { return slices.Sorted(maps.Keys(o.Topics)) }
-
-// PartitionsOf returns the observed partitions of a source topic.
-func (o *Observation) PartitionsOf(topic string) []route.Partition {
-	from := sort.Search(len(o.Partitions), func(i int) bool { return o.Partitions[i].Topic >= topic })
-	to := sort.Search(len(o.Partitions), func(i int) bool { return o.Partitions[i].Topic > topic })
-	return o.Partitions[from:to]
-}
 
 // Selects reports whether a source topic is observed.
 func (o *Observation) Selects(topic string) bool {
