@@ -74,7 +74,8 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			return err
 		}
 		firsts = append(firsts, offsets.BeginRequest{Old: a.fullCopies[part.Source], Next: first})
-		if part.targetEnd > 0 && !part.committed && !a.pair.MergesTarget(part.Source) {
+		othersExpected := a.pair.Mapping.Shared || a.cfg.DropLoops || a.pair.MergesTarget(part.Source)
+		if part.targetEnd > 0 && !part.committed && !othersExpected {
 			written = append(written, part.Source)
 		}
 	}

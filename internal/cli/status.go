@@ -196,7 +196,7 @@ func readinessText(verdict *status.Route, target string) string {
 	}
 	switch {
 	case verdict.Failover == status.NotAssessed:
-		text += ": the route has only copy-only topics"
+		text += ": this direction has only copy-only topics"
 	case verdict.Unreachable == "":
 	case verdict.FailoverPossible:
 		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + " would succeed now"

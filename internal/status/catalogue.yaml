@@ -1723,9 +1723,9 @@
   remedy: >-
     None. To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`. Then run
     `causeway groups sync GROUP --route ROUTE` for each of its groups, and `causeway topics remove TOPIC --route ROUTE`.
-    Set its write ACLs and `min.insync.replicas` on the target yourself.
+    Remove it from the configuration too. Set its write ACLs and `min.insync.replicas` on the target yourself.
   details: >-
-    The message has the reason. A copy-only topic keeps its health, its lag and its recovery point. A cutover of the whole
+    `causeway check` shows the reason of each topic. A copy-only topic keeps its health, its lag and its recovery point. A cutover of the whole
     route leaves it alone, so it is still copied afterwards.
   in:
     cutover:
@@ -1733,6 +1733,11 @@
       remedy: >-
         To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`. Then run
         `causeway groups sync GROUP --route ROUTE` for each of its groups, and `causeway topics remove TOPIC --route ROUTE`.
+        Remove it from the configuration too. Set its write ACLs and `min.insync.replicas` on {target} yourself.
+    failover:
+      remedy: >-
+        Before you start the clients of such a topic on {target}, set its write ACLs and check the offsets of its groups.
+        Copying resumes when {source} returns. To prevent that, run `causeway topics remove TOPIC --route ROUTE`.
 
 - code: topics_omitted
   severity: warning

@@ -3,6 +3,7 @@ package status
 import (
 	"maps"
 	"slices"
+	"strings"
 )
 
 // This file keeps the copy-only topics out of the readiness. Their conditions count for the health like any others.
@@ -67,10 +68,17 @@ func (f *Facts) clearUnassessed(grouped, single []Condition, assessed bool) {
 	}
 }
 
-// copyOnlyConditions returns a condition for each copy-only topic.
+// copyOnlyConditions returns a condition for each copy-only topic. Each has the reasons of all topics, because Group keeps
+// only one message.
 func (f *Facts) copyOnlyConditions() (all []Condition) {
+	reasons := map[string]bool{}
+	for _, reason := range f.CopyOnly {
+		reasons[string(reason)] = true
+	}
+	message := strings.Join(slices.Sorted(maps.Keys(reasons)), ", or ")
+
 	for _, name := range slices.Sorted(maps.Keys(f.CopyOnly)) {
-		all = append(all, CopyOnly.Of(ScopeTopic, name, string(f.CopyOnly[name])))
+		all = append(all, CopyOnly.Of(ScopeTopic, name, message))
 	}
 	return all
 }

@@ -184,6 +184,8 @@ func TestAnotherWriterOfASharedTopicRaisesNoAlarm(t *testing.T) {
 		w.topics += ", rules: [" + clicksRule + "]"
 		w.a.create("clicks", 1)
 		w.a.create("views", 1)
+		w.b.create("clicks", 1)
+		w.b.produce("clicks", 1)
 		m := w.run()
 		m.awaitReadiness(status.Ready)
 		w.reload(m, clicksRule+", {match: views, shared: true}", events.ConfigReloaded)
@@ -197,5 +199,27 @@ func TestAnotherWriterOfASharedTopicRaisesNoAlarm(t *testing.T) {
 			testkit.Sleep(t.Context(), time.Minute)
 		}
 		m.requireNoSurprise()
+	})
+}
+
+func TestCopyOnlyTopicThatIsRemovedAfterAFailoverDoesNotResume(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics += ", rules: [{match: 'clicks|views', shared: true}]"
+		for _, topic := range []string{"orders", "clicks", "views"} {
+			w.a.create(topic, 1)
+		}
+		clicks := w.a.produce("clicks", 2)
+		m := w.run()
+		m.checkpointed()
+
+		w.a.lose()
+		require.Equal(t, []string{"clicks", "views"}, leftAlone(m.do(cutover.Failover)))
+		m.succeed("topics", "remove", "clicks", "--yes")
+
+		w.a.restore()
+		w.a.produce("clicks", 1)
+		w.b.AwaitValues("views", w.a.produce("views", 1))
+		testkit.Sleep(t.Context(), time.Minute)
+		w.b.AwaitValues("clicks", clicks)
 	})
 }
