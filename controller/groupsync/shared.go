@@ -44,7 +44,8 @@ func (r *round) describeSources(topic string, sources []lineage.Hop) string {
 		other, r.topics[topic].Target, lineage.Group(other))
 }
 
-// countSources returns the number of source partitions of one topic that are copied to each target partition.
+// countSources returns the number of source partitions of one topic that are copied to each target partition. It
+// marks a topic that merges partitions as copy-only, because the first round can precede the reports of the workers.
 func (r *round) countSources() map[route.Partition]int {
 	counts := map[route.Partition]int{}
 	for name, topic := range r.topics {
@@ -61,7 +62,9 @@ func (r *round) countSources() map[route.Partition]int {
 				target.Partition = checkpoint.TargetPartition()
 			}
 			counts[target]++
+			topic.CopyOnly = topic.CopyOnly || counts[target] > 1
 		}
+		r.topics[name] = topic
 	}
 	return counts
 }

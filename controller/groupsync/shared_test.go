@@ -53,8 +53,7 @@ func TestGroupThatAlsoReadsASharedTopicLimitsTheReadiness(t *testing.T) {
 func TestOnlyTheUnmergedPartitionsOfATopicAreSynced(t *testing.T) {
 	t.Parallel()
 	r := rigBetween(t, newFakeCluster("a", 3), newFakeCluster("b", 2))
-	r.topic.CopyOnly = true
-	r.topic.Modulo = true
+	r.topic.Modulo = true // CopyOnly is false until a worker has reported a merged partition
 	for n := range int32(3) {
 		r.mirrored(n, 100, 0, 100)
 		r.source.commit("billing", orders(n), 150)
@@ -68,6 +67,8 @@ func TestOnlyTheUnmergedPartitionsOfATopicAreSynced(t *testing.T) {
 	}
 	require.Equal(t, []Problem{SharedPartition, "", SharedPartition}, problems())
 	require.Equal(t, groups.Offsets{orders(1): {Offset: 50}}, r.target.offsets["billing"])
+	require.Zero(t, r.count(events.GroupSyncFailed))
+	require.Empty(t, r.codes())
 
 	stored := r.checkpoints[orders(2)]
 	delete(r.checkpoints, orders(2)) // the worker may write before it stores the first checkpoint
