@@ -1,10 +1,12 @@
 package cluster_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -29,10 +31,20 @@ func TestRollingRestartEndsBalanced(t *testing.T) {
 	awaitBalance()
 	before, _ := b.API().LookupMetric("causeway_rebalance_moves_total{") // absent until the first move
 
-	for _, w := range workers {
+	awaitWorkers := func(count int) {
+		testkit.AwaitTrue(t, func() bool { return int(b.API().Metric("causeway_workers{")) == count })
+	}
+	// A worker restarts faster than the controller reads ZooKeeper. Without these waits, the controller could see two
+	// workers missing at once, and would give all partitions to the third.
+	for i, w := range workers {
+		id := fmt.Sprintf("w_%d", i+1)
 		w.Stop()
+		b.API().AwaitPartitions(topic, partitions, func(p harness.Partition) bool { return p.Worker != id })
+		awaitWorkers(len(workers) - 1)
+
 		w.Start()
 		w.API().AwaitReady()
+		awaitWorkers(len(workers))
 	}
 	awaitBalance()
 	// Every partition moves once when its worker stops. The first worker's partitions move a second time. At the end,
