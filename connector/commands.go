@@ -151,16 +151,11 @@ func (c *Commands) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 func (c *Commands) updateShared() {
 	c.table.mu.Lock()
 	defer c.table.mu.Unlock()
-	shared := map[string]bool{} // matching the rules for each partition would hold the lock for much longer
 	for source, p := range c.table.parts {
-		if p.state != running {
-			continue
-		}
-		if _, known := shared[source.Topic]; !known {
+		if p.state == running {
 			topic, _ := c.handler.Topic(source.Topic) // a running topic can be mapped
-			shared[source.Topic] = topic.Shared
+			p.lane.SetShared(topic.Shared)
 		}
-		p.lane.SetShared(shared[source.Topic])
 	}
 }
 
