@@ -54,7 +54,7 @@ func (t *Topics) Standbys() []metasync.Topic {
 // OtherWriters returns why the target partition of a source partition is known to get other records too, or "". It does no
 // I/O.
 func (t *Topics) OtherWriters(source, target route.Partition) route.CopyOnly {
-	if reason := t.otherWriters(source.Topic, target.Topic); reason != "" {
+	if reason := t.otherWriters(source.Topic, target.Topic, t.listCopyOnly()); reason != "" {
 		return reason
 	}
 	term, err := t.deps.Term()
@@ -79,11 +79,11 @@ func (t *Topics) OtherWriters(source, target route.Partition) route.CopyOnly {
 
 // otherWriters returns why a whole target topic has other writers than a source topic, or "". At-least-once delivery and an
 // irreversible rename make a topic copy-only, but add no writer.
-func (t *Topics) otherWriters(source, target string) route.CopyOnly {
+func (t *Topics) otherWriters(source, target string, copyOnly copyOnlyTopics) route.CopyOnly {
 	facts := t.deps.Copying(source)
 	facts.AtLeastOnce = false
 	facts.Irreversible = false
-	facts.Merged = facts.Merged || target != "" && t.listCopyOnly().targets[target] > 1
+	facts.Merged = facts.Merged || target != "" && copyOnly.targets[target] > 1
 	return facts.CopyOnly()
 }
 

@@ -203,7 +203,7 @@ func (t *Topics) ForGroupSync(names []string, stopped map[string]bool) map[strin
 	discovered := term.Selection.Discovered()
 	state := term.State()
 	known := t.deps.Workers.Current()
-	copyOnly := t.CopyOnly()
+	copyOnly := t.listCopyOnly()
 
 	topics := make(map[string]groupsync.Topic, len(names))
 	for _, name := range names {
@@ -218,12 +218,12 @@ func (t *Topics) ForGroupSync(names []string, stopped map[string]bool) map[strin
 			Partitions: assigned.Partitions,
 			Suspended:  map[int32]string{},
 			Modulo:     t.deps.MayMergePartitions,
-			CopyOnly:   copyOnly[name] != "" || t.CopyOnlyByConfig(name) != "",
+			CopyOnly:   copyOnly.reasons[name] != "" || t.CopyOnlyByConfig(name) != "",
 		}
 		if t.deps.Permit(name, topic.Target) != nil {
 			continue
 		}
-		topic.Shared = t.otherWriters(name, topic.Target)
+		topic.Shared = t.otherWriters(name, topic.Target, copyOnly)
 
 		for n := range assigned.Partitions {
 			p := known.Partition(assigned.Owner(n), route.Partition{Topic: name, Partition: n})
