@@ -70,7 +70,8 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	}
 
 	// The progress has only completed searches, so it is stored even if another search has failed.
-	return errors.Join(err, w.saveProgress(ctx, observed))
+	saveErr := w.saveProgress(ctx, observed)
+	return errors.Join(err, saveErr)
 }
 
 // searchTarget is Check without storing the progress. It returns its observation, or nil if it has made none.
@@ -310,22 +311,22 @@ func (w *ForeignWatcher) addFailuresLocked(failed map[route.Partition]error, tol
 
 // Search returns the parts of an observation that the searches have not covered. It does no I/O.
 func (w *ForeignWatcher) Search(observed *observe.Observation) observe.Search {
-	search := observe.Search{Incomplete: map[route.Partition]string{}}
+	search := observe.Search{}
 	for _, p := range observed.Partitions {
 		if text := w.remaining(observed, p); text != "" {
-			search.Incomplete[p] = text
+			search[p] = text
 		}
 	}
 
 	w.mu.LockKeepingRevision()
 	defer w.mu.Unlock()
 	maps.DeleteFunc(w.unfinished, func(p route.Partition, _ bool) bool { return observed.Selects(p.Topic) })
-	for p := range search.Incomplete {
+	for p := range search {
 		w.unfinished[p] = true
 	}
 	for p, failure := range w.failures {
 		if failure.reported {
-			search.Incomplete[p] = failure.err.Error()
+			search[p] = failure.err.Error()
 		}
 	}
 	return search

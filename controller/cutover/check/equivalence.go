@@ -29,7 +29,7 @@ func Equivalent(observed *observe.Observation) finding.Set {
 
 // incompleteSearches reports the partitions that may have gaps which are not known.
 func incompleteSearches(observed *observe.Observation) (found finding.Set) {
-	reasons := observed.Search.Incomplete
+	reasons := observed.Search
 	for _, p := range slices.SortedFunc(maps.Keys(reasons), route.Partition.Compare) {
 		if observed.Selects(p.Topic) {
 			found.AddPartition(finding.Warns.On(status.ClustersNotCompared), p, reasons[p])

@@ -38,12 +38,9 @@ func TargetsOf(topics map[string]Topic) (targets []string) {
 	return slices.Compact(targets)
 }
 
-// Search describes the limits of the leader's search for foreign records, by source partition.
-type Search struct {
-	// Incomplete has the error or the progress of each search that has failed or has not ended. It can include topics that
-	// are not observed.
-	Incomplete map[route.Partition]string
-}
+// Search has the error or the progress of each search for foreign records that has failed or has not ended, by source
+// partition. It can include topics that are not observed.
+type Search map[route.Partition]string
 
 // Observation is a snapshot of some topics: their status on the workers, their checkpoints, and their log offsets.
 type Observation struct {
