@@ -8,8 +8,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/status"

@@ -16,11 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -135,11 +135,13 @@ func (*fakeRoute) All(context.Context) (map[string]lineage.Promotion, error) {
 
 func (*fakeRoute) SelectedPromoted(context.Context, bool) ([]string, error) { return nil, nil }
 
-func (*fakeRoute) Permit(string, string) error                             { return nil }
-func (*fakeRoute) Targets(context.Context) (map[string]bool, error)        { return map[string]bool{}, nil }
-func (*fakeRoute) Reverse() route.ReverseState                             { return route.ReverseState{} }
-func (*fakeRoute) SetRetirement(context.Context, route.Retirement) error   { return nil }
-func (*fakeRoute) ReadReverse(context.Context) (*history.State, error)     { return &history.State{}, nil }
+func (*fakeRoute) Permit(string, string) error                           { return nil }
+func (*fakeRoute) Targets(context.Context) (map[string]bool, error)      { return map[string]bool{}, nil }
+func (*fakeRoute) Reverse() route.ReverseState                           { return route.ReverseState{} }
+func (*fakeRoute) SetRetirement(context.Context, route.Retirement) error { return nil }
+func (*fakeRoute) ReadReverse(context.Context) (*topicstate.State, error) {
+	return &topicstate.State{}, nil
+}
 func (*fakeRoute) Paused() bool                                            { return false }
 func (*fakeRoute) Others() Others                                          { return Others{} }
 func (*fakeRoute) Allows(map[string]observe.Topic) error                   { return nil }
@@ -287,13 +289,13 @@ func (p *pair) run(o Options) Plan {
 }
 
 // changePromotion changes or adds the stored promotion of the topic orders.
-func changePromotion(t *testing.T, documents offsets.DocumentStore, change func(*history.Promotion)) {
+func changePromotion(t *testing.T, documents offsets.DocumentStore, change func(*topicstate.Promotion)) {
 	t.Helper()
-	store := history.NewStore(documents, route.Route{}, func() bool { return true })
+	store := topicstate.NewStore(documents, route.Route{}, func() bool { return true })
 	require.NoError(t, store.Load(t.Context()))
-	record := cmp.Or(store.State().Promoted["orders"], &history.Promotion{}).Clone()
+	record := cmp.Or(store.State().Promoted["orders"], &topicstate.Promotion{}).Clone()
 	change(record)
-	require.NoError(t, store.Put(t.Context(), history.Change{Promoted: map[string]*history.Promotion{"orders": record}}))
+	require.NoError(t, store.Put(t.Context(), topicstate.Change{Promoted: map[string]*topicstate.Promotion{"orders": record}}))
 }
 
 func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T) {
@@ -309,7 +311,7 @@ func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T)
 	require.False(t, survived)
 	p.reverse.wrote = func() {}
 	p.reverse.assigned.Store(false)
-	changePromotion(t, p.reverse, func(record *history.Promotion) { *record = history.Promotion{Target: "orders", At: time.Now()} })
+	changePromotion(t, p.reverse, func(record *topicstate.Promotion) { *record = topicstate.Promotion{Target: "orders", At: time.Now()} })
 	ctx, cancel := context.WithCancel(t.Context())
 	defer p.start(ctx).Wait()
 	defer cancel()
@@ -323,8 +325,8 @@ func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T)
 func TestFailoverRecordsAPromotionWhosePlanWasLost(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
-	changePromotion(t, p.forward, func(record *history.Promotion) {
-		*record = history.Promotion{Target: "orders", Partitions: make([]history.Offsets, 1)}
+	changePromotion(t, p.forward, func(record *topicstate.Promotion) {
+		*record = topicstate.Promotion{Target: "orders", Partitions: make([]topicstate.Offsets, 1)}
 	})
 	p.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
 	p.run(Options{Kind: Failback})
@@ -372,16 +374,16 @@ func TestRefusalsOfAFailoverReachTheVerdict(t *testing.T) {
 
 func TestMissingIsExactOnlyIfTheSourceWasRead(t *testing.T) {
 	t.Parallel()
-	measured := history.Offsets{Source: 5, End: 7, Measured: true}
-	lastKnown := history.Offsets{Source: 5, End: 5}
-	unknown := history.Offsets{Source: 5, End: -1}
-	for want, parts := range map[string][]history.Offsets{
+	measured := topicstate.Offsets{Source: 5, End: 7, Measured: true}
+	lastKnown := topicstate.Offsets{Source: 5, End: 5}
+	unknown := topicstate.Offsets{Source: 5, End: -1}
+	for want, parts := range map[string][]topicstate.Offsets{
 		"4 offsets":                    {measured, measured},
 		"unknown (at least 2 offsets)": {measured, unknown},
 		"unknown":                      {lastKnown},
 	} {
 		var totals Totals
-		totals.setPartitions(partitionsOf(map[string]*history.Promotion{"orders": {Partitions: parts}}))
+		totals.setPartitions(partitionsOf(map[string]*topicstate.Promotion{"orders": {Partitions: parts}}))
 		require.Equal(t, want, totals.MissingText())
 	}
 }
@@ -409,7 +411,7 @@ func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 		r.setForecast(&observe.Observation{
 			Topics: map[string]observe.Topic{"orders": {Target: test.topic, Partitions: 1}}, Partitions: []route.Partition{orders()},
 			Status:      &status.Status{Partitions: status.Partitions{&p}},
-			Promotions:  &history.State{},
+			Promotions:  &topicstate.State{},
 			Checkpoints: map[route.Partition]*offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
 			Source:      logscan.Describe(t.Context(), source.Client, []string{"orders"}, time.Minute),
 			Target:      logscan.Describe(t.Context(), test.target.Client, []string{test.topic}, time.Minute),

@@ -8,16 +8,16 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -185,7 +185,7 @@ type Topology interface {
 	// Reverse returns what the catalogs say about the reverse direction. It does no I/O.
 	Reverse() route.ReverseState
 	// ReadReverse reads the promotions of a stored reverse direction, which need not run.
-	ReadReverse(ctx context.Context) (*history.State, error)
+	ReadReverse(ctx context.Context) (*topicstate.State, error)
 	// SetRetirement stores what the reverse direction must no longer do. It needs only the route's configured target.
 	SetRetirement(ctx context.Context, retired route.Retirement) error
 }

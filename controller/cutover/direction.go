@@ -9,16 +9,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -48,10 +48,10 @@ type direction interface {
 	stop(ctx context.Context, topics []string) error
 	seed(ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap, replaced replacedTargets) error
 	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets) error
-	reclaim(ctx context.Context, topics []string, rebuilt map[string]*history.Rebuild) ([]metasync.Change, error)
-	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild) error
+	reclaim(ctx context.Context, topics []string, rebuilt map[string]*topicstate.Rebuild) ([]metasync.Change, error)
+	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*topicstate.Rebuild) error
 	excludeUnmoved(ctx context.Context, opposite direction) error
-	setPatterns(ctx context.Context, next history.Patterns, condition func() bool) error
+	setPatterns(ctx context.Context, next topicstate.Patterns, condition func() bool) error
 	followTopics(ctx context.Context) companion.Outcome
 	refreshVerdict(ctx context.Context, resumed map[string]int32)
 	importPlans(ctx context.Context, plans []*storedPlan) error
@@ -163,7 +163,7 @@ func (d *localDirection) seed(
 		return err
 	}
 
-	return d.env.promotions.Put(ctx, history.Change{Returned: returnedAt(seeds, topics, listed)})
+	return d.env.promotions.Put(ctx, topicstate.Change{Returned: returnedAt(seeds, topics, listed)})
 }
 
 // returnedAt describes the target topics at the seeds, by source topic. A target partition without a seed starts at its
@@ -231,7 +231,7 @@ func (d *localDirection) storeCheckpoints(
 
 // reclaim prepares the target topics for mirrored records, and returns the changes that are blocked.
 func (d *localDirection) reclaim(
-	ctx context.Context, names []string, rebuilt map[string]*history.Rebuild,
+	ctx context.Context, names []string, rebuilt map[string]*topicstate.Rebuild,
 ) ([]metasync.Change, error) {
 	if d.env.Configs == nil {
 		return nil, nil
@@ -249,19 +249,19 @@ func (d *localDirection) reclaim(
 
 // resume ends the promotions of topics, and mirrors them from the checkpoints that seed has stored.
 func (d *localDirection) resume(
-	ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild,
+	ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*topicstate.Rebuild,
 ) error {
-	ended := map[string]*history.Promotion{}
+	ended := map[string]*topicstate.Promotion{}
 	for name := range partitionCounts {
 		ended[name] = nil
 	}
-	if err := d.env.promotions.Put(ctx, history.Change{Promoted: ended}); err != nil {
+	if err := d.env.promotions.Put(ctx, topicstate.Change{Promoted: ended}); err != nil {
 		return err
 	}
 	if err := d.env.Assignment.Resume(ctx, partitionCounts); err != nil {
 		return err
 	}
-	if err := d.env.promotions.Put(ctx, history.Change{Rebuilds: rebuilt}); err != nil {
+	if err := d.env.promotions.Put(ctx, topicstate.Change{Rebuilds: rebuilt}); err != nil {
 		return err
 	}
 	return d.listTopics(ctx)
@@ -284,8 +284,8 @@ func (d *localDirection) excludeUnmoved(ctx context.Context, opposite direction)
 }
 
 // setPatterns stores next if the condition is true. The direction stores no promotion between the check and the write.
-func (d *localDirection) setPatterns(ctx context.Context, next history.Patterns, condition func() bool) error {
-	return d.env.promotions.Update(ctx, func(state *history.State) (change history.Change, _ error) {
+func (d *localDirection) setPatterns(ctx context.Context, next topicstate.Patterns, condition func() bool) error {
+	return d.env.promotions.Update(ctx, func(state *topicstate.State) (change topicstate.Change, _ error) {
 		if state.Patterns != next && condition() {
 			change.Patterns = next
 		}
@@ -295,7 +295,7 @@ func (d *localDirection) setPatterns(ctx context.Context, next history.Patterns,
 
 func (d *localDirection) retire(ctx context.Context, topics []string, endsDiscovery bool) error {
 	if endsDiscovery {
-		if err := d.env.promotions.Put(ctx, history.Change{Patterns: history.PatternsOpposite}); err != nil {
+		if err := d.env.promotions.Put(ctx, topicstate.Change{Patterns: topicstate.PatternsOpposite}); err != nil {
 			return err
 		}
 	}
@@ -314,14 +314,14 @@ func (d *localDirection) retire(ctx context.Context, topics []string, endsDiscov
 // endRebuilds removes the stored rebuilds of some topics. A topic with an interrupted rebuild counts as mirrored, and the
 // leader revokes the retirement of a mirrored topic.
 func (d *localDirection) endRebuilds(ctx context.Context, topics []string) error {
-	return d.env.promotions.Update(ctx, func(now *history.State) (history.Change, error) {
-		ended := map[string]*history.Rebuild{}
+	return d.env.promotions.Update(ctx, func(now *topicstate.State) (topicstate.Change, error) {
+		ended := map[string]*topicstate.Rebuild{}
 		for _, name := range topics {
 			if now.RebuildOf(name) != nil {
 				ended[name] = nil
 			}
 		}
-		return history.Change{Rebuilds: ended}, nil
+		return topicstate.Change{Rebuilds: ended}, nil
 	})
 }
 

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -72,10 +72,10 @@ func endDiscoveryAfterLast(ctx context.Context, env *environment) error {
 }
 
 // endDiscovery ends discovery if a plan covers the whole route.
-func endDiscovery(ctx context.Context, store *history.Store, data *planData) error {
-	return store.Update(ctx, func(state *history.State) (change history.Change, _ error) {
-		if data.WholeRoute && state.Patterns == history.PatternsHere {
-			change.Patterns = history.PatternsPromoted
+func endDiscovery(ctx context.Context, store *topicstate.Store, data *planData) error {
+	return store.Update(ctx, func(state *topicstate.State) (change topicstate.Change, _ error) {
+		if data.WholeRoute && state.Patterns == topicstate.PatternsHere {
+			change.Patterns = topicstate.PatternsPromoted
 		}
 		return change, nil
 	})
@@ -139,7 +139,7 @@ type unpromoted struct {
 }
 
 // targetTopics lists the topics of the target, and classifies those that are not promoted.
-func targetTopics(ctx context.Context, env *environment, state *history.State) (found unpromoted, err error) {
+func targetTopics(ctx context.Context, env *environment, state *topicstate.State) (found unpromoted, err error) {
 	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
 	defer cancel()
 	sources, err := selectedOnTarget(ctx, env)
@@ -211,10 +211,10 @@ func (d directions) nextDiscoverer(failingBack bool) (next route.Direction, due 
 	case !own.mirroredKnown || d.oppositeUnknown():
 		return next, false
 	case opposite == nil:
-		return own.direction, own.Patterns == history.PatternsPromoted && len(own.Unsettled()) == 0 && mirrors(own)
-	case own.Patterns != history.PatternsPromoted && opposite.Patterns == history.PatternsPromoted:
+		return own.direction, own.Patterns == topicstate.PatternsPromoted && len(own.Unsettled()) == 0 && mirrors(own)
+	case own.Patterns != topicstate.PatternsPromoted && opposite.Patterns == topicstate.PatternsPromoted:
 		last, other = opposite, own
-	case own.Patterns == history.PatternsOpposite && !mirrors(opposite):
+	case own.Patterns == topicstate.PatternsOpposite && !mirrors(opposite):
 		// The opposite direction has lost its topics without a promotion. After `topics remove` or the loss of its state,
 		// applications still use its source, so only a retirement moves discovery.
 		return own.direction, mirrors(own) && own.hasRetiredStandby()
@@ -224,7 +224,7 @@ func (d directions) nextDiscoverer(failingBack bool) (next route.Direction, due 
 
 	settled := len(last.Unsettled()) == 0
 	// The other direction already discovers topics after an interrupted handover, or after the loss of its state.
-	if mirrors(last) && other.Patterns != history.PatternsHere {
+	if mirrors(last) && other.Patterns != topicstate.PatternsHere {
 		return last.direction, settled
 	}
 	return other.direction, settled && mirrors(other)
@@ -248,28 +248,28 @@ func reconcileDiscovery(ctx context.Context, env *environment, failingBack bool)
 		return route.ErrNotLeader
 	}
 	if from == nil {
-		return to.setPatterns(ctx, history.PatternsHere, stillDue)
+		return to.setPatterns(ctx, topicstate.PatternsHere, stillDue)
 	}
 	if next != env.Route.Direction {
 		from, to = to, from
 	}
 
 	switch previous := from.snapshot().Patterns; {
-	case previous == history.PatternsHere:
+	case previous == topicstate.PatternsHere:
 		if err := releaseDiscovery(ctx, env, from, stillDue); err != nil {
 			return err
 		}
-	case previous == history.PatternsPromoted, from == env.own && env.directions().holdsPatterns():
+	case previous == topicstate.PatternsPromoted, from == env.own && env.directions().holdsPatterns():
 		if err := from.excludeUnmoved(ctx, to); err != nil {
 			return err
 		}
 	}
 
-	mayStart := func() bool { return from.snapshot().Patterns != history.PatternsHere && stillDue() }
-	if err := to.setPatterns(ctx, history.PatternsHere, mayStart); err != nil {
+	mayStart := func() bool { return from.snapshot().Patterns != topicstate.PatternsHere && stillDue() }
+	if err := to.setPatterns(ctx, topicstate.PatternsHere, mayStart); err != nil {
 		return err
 	}
-	return from.setPatterns(ctx, history.PatternsOpposite, stillDue)
+	return from.setPatterns(ctx, topicstate.PatternsOpposite, stillDue)
 }
 
 // releaseDiscovery ends discovery in the opposite direction, unless applications still have a topic on its source.
@@ -282,7 +282,7 @@ func releaseDiscovery(ctx context.Context, env *environment, opposite direction,
 	if err := opposite.listTopics(ctx); err != nil {
 		return err
 	}
-	return opposite.setPatterns(ctx, history.PatternsOpposite, stillDue)
+	return opposite.setPatterns(ctx, topicstate.PatternsOpposite, stillDue)
 }
 
 // followRemainingTopics calls reconcileDiscovery outside a failback, when the source may be switched off.

@@ -9,17 +9,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// parseSnapshot reads a value of history.Patterns, followed by one word for each topic.
+// parseSnapshot reads a value of topicstate.Patterns, followed by one word for each topic.
 func parseSnapshot(way route.Direction, text string) *snapshot {
-	records := map[string]*history.Promotion{
+	records := map[string]*topicstate.Promotion{
 		"unsettled":       {},
 		"failed-back":     {Failback: "earlier"},
 		"retired":         {Retired: time.Now()},
@@ -27,7 +27,7 @@ func parseSnapshot(way route.Direction, text string) *snapshot {
 	}
 	words := strings.Fields(text)
 	parsed := &snapshot{
-		State:         &history.State{Patterns: history.Patterns(words[0]), Promoted: map[string]*history.Promotion{}},
+		State:         &topicstate.State{Patterns: topicstate.Patterns(words[0]), Promoted: map[string]*topicstate.Promotion{}},
 		direction:     way,
 		mirrored:      map[string]observe.Topic{},
 		mirroredKnown: true,
@@ -90,10 +90,10 @@ func TestHandoverOfDiscoveryDoesNotDelayAFailover(t *testing.T) {
 	require.NoError(t, err)
 
 	reverse := p.reverse.manager.loaded()
-	require.NoError(t, reverse.env.promotions.Put(ctx, history.Change{Patterns: history.PatternsHere}))
+	require.NoError(t, reverse.env.promotions.Put(ctx, topicstate.Change{Patterns: topicstate.PatternsHere}))
 	sourceHangs.Store(true)
 	retired := parseSnapshot(route.Forward, "opposite standby-retired")
-	require.NoError(t, forward.env.promotions.Put(ctx, history.Change(*retired.State)))
+	require.NoError(t, forward.env.promotions.Put(ctx, topicstate.Change(*retired.State)))
 	backoff.Wake(forward.planEnded)
 	testkit.AwaitTrue(t, stalled.Load)
 

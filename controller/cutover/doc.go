@@ -28,7 +28,7 @@
 //
 // docs/adr/030-cutover.md gives the reasons.
 //
-//   - The controller does not mirror a promoted topic (package history).
+//   - The controller does not mirror a promoted topic (package topicstate).
 //   - The workers are fenced before the cutover offsets are recorded (package boundary).
 //   - The cutover offsets of a partition are a pair, up to which both logs have the same records. The opposite direction
 //     starts there, with the reversed offset map. No mirrored record is copied back.

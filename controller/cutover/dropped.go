@@ -5,8 +5,8 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 )
 
 // droppedTopics applies directions.dropped to the stored state of the opposite direction, while another process leads
@@ -16,7 +16,7 @@ type droppedTopics struct {
 	opposite Opposite
 
 	mu     sync.Mutex
-	latest map[string]*history.Promotion
+	latest map[string]*topicstate.Promotion
 }
 
 // refresh does no I/O unless the opposite direction excludes a topic that was failed back. After an error, the previous
@@ -36,7 +36,7 @@ func (d *droppedTopics) refresh(ctx context.Context) error {
 			return err
 		}
 		both.opposite = stored
-		maps.DeleteFunc(dropped, func(name string, _ *history.Promotion) bool { return !both.dropped(name) })
+		maps.DeleteFunc(dropped, func(name string, _ *topicstate.Promotion) bool { return !both.dropped(name) })
 	}
 
 	d.mu.Lock()
@@ -51,7 +51,7 @@ func readSnapshot(ctx context.Context, deps *Deps) (*snapshot, error) {
 	if err := plans.Load(ctx); err != nil {
 		return nil, err
 	}
-	state, err := history.Read(ctx, deps.Store, deps.Route)
+	state, err := topicstate.Read(ctx, deps.Store, deps.Route)
 	if err != nil {
 		return nil, err
 	}

@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/standby"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -56,7 +56,7 @@ type environment struct {
 
 	observer   *observe.Observer
 	comparer   *standby.Comparer
-	promotions *history.Store
+	promotions *topicstate.Store
 	gaps       *gaps.Table
 	finder     *gaps.Finder
 	watcher    *gaps.Watcher

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -208,7 +208,7 @@ func checkReversal(ctx context.Context, env *environment, try *attempt) error {
 
 	rebuilt := try.data.RebuiltTopics()
 	kept := maps.Clone(measured.Promoted)
-	maps.DeleteFunc(kept, func(name string, _ *history.Promotion) bool { return rebuilt[name] })
+	maps.DeleteFunc(kept, func(name string, _ *topicstate.Promotion) bool { return rebuilt[name] })
 	try.data.setPartitions(kept, measured.Observation)
 	try.add(check.Gaps(measured.Observation.Without(rebuilt), finding.Warns))
 	try.add(found)
@@ -246,7 +246,7 @@ func checkTailsQuiet(_ context.Context, env *environment, try *attempt) error {
 	measured := try.measured
 	growing, conclusive := try.memory.growth.Track(measured.Observation, time.Now(), env.cfg.Quiet)
 	try.add(check.Abandoned(measured.Observation, growing))
-	for p, cut := range history.Partitions(measured.Promoted) {
+	for p, cut := range topicstate.Partitions(measured.Promoted) {
 		if !conclusive && cut.Missing() != 0 && !measured.Source.Empty(p.Topic) {
 			return errWatching
 		}
@@ -280,9 +280,9 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 
 	inFull := copiedToSource(both, reversal.Observation, reversal.InFull)
 	for name, topic := range inFull.Topics {
-		sealed := cmp.Or(both.opposite.Promoted[topic.OnActive], &history.Promotion{}).Partitions
+		sealed := cmp.Or(both.opposite.Promoted[topic.OnActive], &topicstate.Promotion{}).Partitions
 		seeds = append(seeds, fullCopySeeds(reversal.Target, topic.OnActive, len(sealed))...)
-		abandoned := topic.Saved.WithoutDeleted(cmp.Or(reversal.Promoted[name], &history.Promotion{}).AbandonedTails())
+		abandoned := topic.Saved.WithoutDeleted(cmp.Or(reversal.Promoted[name], &topicstate.Promotion{}).AbandonedTails())
 		inherited[topic.OnActive] = offsets.WithGaps(inFull.RemainingGaps(name), gaps.Flipped(abandoned)...)
 	}
 
@@ -301,14 +301,14 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 // extraPartitionSeeds returns the checkpoints for those partitions of the continuing topics that only one cluster has.
 // They start like new partitions. An interrupted rebuild or a promotion in the opposite direction may have sealed their
 // checkpoints, and only a seed removes a seal.
-func extraPartitionSeeds(reversal *check.Reversal, opposite *history.State) (seeds []offsets.Checkpoint) {
+func extraPartitionSeeds(reversal *check.Reversal, opposite *topicstate.State) (seeds []offsets.Checkpoint) {
 	continuing := map[route.Partition]bool{}
 	for _, p := range reversal.Partitions {
 		to := reversal.TargetOf(p)
 		continuing[to] = !reversal.Target.Missing(to)
 	}
 	for _, topic := range reversal.Topics {
-		sealed := cmp.Or(opposite.Promoted[topic.Target], &history.Promotion{}).Partitions
+		sealed := cmp.Or(opposite.Promoted[topic.Target], &topicstate.Promotion{}).Partitions
 		seeds = append(seeds, fullCopySeeds(reversal.Target, topic.Target, len(sealed))...)
 	}
 	return slices.DeleteFunc(seeds, func(seed offsets.Checkpoint) bool { return continuing[seed.Partition] })
@@ -356,7 +356,7 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 	// The step is repeated after an outage of the target, during which the opposite direction may have failed over.
 	both := env.directions()
 	maps.DeleteFunc(counts, func(target string, _ int32) bool { return both.promotedBack(target, try.Plan.Started) })
-	rebuilt := map[string]*history.Rebuild{}
+	rebuilt := map[string]*topicstate.Rebuild{}
 	for name := range topicsForRebuilder(try.data) {
 		if target := try.data.Topics[name].Target; counts[target] > 0 {
 			rebuilt[target] = progressOf(listed, target, name)
@@ -378,12 +378,12 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 // handOver ends this direction's responsibility for the topics, before the opposite direction writes to them.
 func handOver(ctx context.Context, env *environment, try *attempt, opposite direction) error {
 	state := env.promotions.State()
-	failedBack := map[string]*history.Promotion{}
+	failedBack := map[string]*topicstate.Promotion{}
 	for name, topic := range try.topics() {
-		if state.Promoted[name] == nil && state.Patterns == history.PatternsHere && !slices.Contains(try.data.Created, name) {
+		if state.Promoted[name] == nil && state.Patterns == topicstate.PatternsHere && !slices.Contains(try.data.Created, name) {
 			return finding.Refusal(try.data.Route, status.NotPromoted, name)
 		}
-		record := cmp.Or(state.Promoted[name], &history.Promotion{
+		record := cmp.Or(state.Promoted[name], &topicstate.Promotion{
 			Target:   topic.Target,
 			Kind:     string(try.data.Kind),
 			Plan:     try.Plan.ID,
@@ -407,7 +407,7 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 		return err
 	}
 	// Without this change, the records that the opposite direction writes would count as stranded.
-	if err := env.promotions.Put(ctx, history.Change{Promoted: failedBack}); err != nil {
+	if err := env.promotions.Put(ctx, topicstate.Change{Promoted: failedBack}); err != nil {
 		return err
 	}
 	if opposite.snapshot().idle() { // a direction is listed before it writes
@@ -420,7 +420,7 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 // counts. Like release, it continues with a warning if the configs cannot be changed in several attempts. rebuilt has
 // those of the topics that are copied again.
 func startMirroring(
-	ctx context.Context, in direction, try *attempt, counts map[string]int32, rebuilt map[string]*history.Rebuild,
+	ctx context.Context, in direction, try *attempt, counts map[string]int32, rebuilt map[string]*topicstate.Rebuild,
 ) error {
 	blocked, err := in.reclaim(ctx, slices.Collect(maps.Keys(counts)), rebuilt)
 	if err != nil && try.Failures < releaseAttempts-1 {

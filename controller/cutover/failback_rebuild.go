@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
@@ -173,7 +173,7 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 }
 
 // oppositePromotions returns the state of the opposite direction, which is empty if there is no such direction.
-func oppositePromotions(ctx context.Context, env *environment, try *attempt) (*history.State, error) {
+func oppositePromotions(ctx context.Context, env *environment, try *attempt) (*topicstate.State, error) {
 	both := env.directions()
 	stored := env.Topology.Reverse()
 	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
@@ -190,7 +190,7 @@ func oppositePromotions(ctx context.Context, env *environment, try *attempt) (*h
 	case both.oppositeExists, stored.Unread && both.own.hasRetiredStandby():
 		return nil, errors.New("this process has not read the state of the opposite direction")
 	}
-	return &history.State{}, nil
+	return &topicstate.State{}, nil
 }
 
 // recordForeignOnSource stores the records that applications have written to the source since a failback, as gaps of
@@ -286,15 +286,15 @@ func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error 
 			return err
 		}
 	}
-	err := o.env.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
-		begun := map[string]*history.Promotion{}
+	err := o.env.promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
+		begun := map[string]*topicstate.Promotion{}
 		for name := range rebuild.Topics {
 			if record := state.Promoted[name]; record != nil && record.Failback != "" && record.Rebuilt == nil {
 				begun[name] = record.Clone()
-				begun[name].Rebuilt = &history.Definition{ID: rebuild.Standby.Topics[name].ID}
+				begun[name].Rebuilt = &topicstate.Definition{ID: rebuild.Standby.Topics[name].ID}
 			}
 		}
-		return history.Change{Promoted: begun}, nil
+		return topicstate.Change{Promoted: begun}, nil
 	})
 	if err != nil {
 		return err
@@ -315,17 +315,17 @@ func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error 
 }
 
 func (o promotedTopics) withDefinitions(
-	state *history.State, definitions map[string]*history.Definition,
-) (history.Change, error) {
-	changed := map[string]*history.Promotion{}
+	state *topicstate.State, definitions map[string]*topicstate.Definition,
+) (topicstate.Change, error) {
+	changed := map[string]*topicstate.Promotion{}
 	for name, definition := range definitions {
 		if state.Promoted[name] == nil {
-			return history.Change{}, finding.Refusal(o.try.data.Route, status.NotPromoted, name)
+			return topicstate.Change{}, finding.Refusal(o.try.data.Route, status.NotPromoted, name)
 		}
 		changed[name] = state.Promoted[name].Clone()
 		changed[name].Rebuilt = definition
 	}
-	return history.Change{Promoted: changed}, nil
+	return topicstate.Change{Promoted: changed}, nil
 }
 
 func (o promotedTopics) mirrored(
@@ -334,7 +334,7 @@ func (o promotedTopics) mirrored(
 	measured := o.try.measured
 	all := map[route.Partition]copyscan.Mirrored{}
 	notFailedBack := map[string]bool{}
-	for p, cut := range history.Partitions(measured.Promoted) {
+	for p, cut := range topicstate.Partitions(measured.Promoted) {
 		notFailedBack[p.Topic] = true
 		_, selected := rebuild.Topics[p.Topic]
 		checkpoint, started := measured.Started(p)

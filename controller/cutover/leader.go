@@ -11,13 +11,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/cutover/standby"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -60,7 +60,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 	created.plans = plan.NewStore[planData](deps.Store, deps.Log, leading)
 	steps := &driver{deps.Log, env, created.plans, created.planEnded}
 	created.engine = plan.NewEngine(cfg.Poll, deps.Log, created.plans, steps)
-	env.promotions = history.NewStore(deps.Store, deps.Route, leading)
+	env.promotions = topicstate.NewStore(deps.Store, deps.Route, leading)
 	env.gaps = gaps.NewTable(deps.Store)
 	env.scanner = copyscan.NewScanner(ctx, deps.Source, deps.Target)
 	starts := gaps.NewStartComparer(env.gaps, &gaps.Expiry{
@@ -104,7 +104,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		TargetName:      deps.TargetName,
 		EqualKeys:       deps.Keys.Equal,
 		Busy:            func(topic string) bool { return created.plans.List().Busy(topic) },
-		HandedOver:      func(record *history.Promotion) bool { return env.directions().handedOver(record) },
+		HandedOver:      func(record *topicstate.Promotion) bool { return env.directions().handedOver(record) },
 		ListedByRebuild: env.scanner.HasListed,
 	})
 
@@ -220,7 +220,7 @@ func (l *leader) load(ctx context.Context) error {
 
 	stored := l.env.own.snapshot()
 	hasHistory := len(stored.plans.All())+len(stored.Promoted)+len(stored.Returned) > 0
-	if hasHistory || stored.Patterns != history.PatternsHere || l.env.Route.Direction == route.Reverse {
+	if hasHistory || stored.Patterns != topicstate.PatternsHere || l.env.Route.Direction == route.Reverse {
 		// The first status and the first group sync need the topics. checkPromoted repeats a failed call.
 		_ = l.env.own.listTopics(ctx)
 	}
@@ -359,7 +359,7 @@ func (l *leader) tidyDiscovery(ctx context.Context) error {
 	if next == route.Reverse {
 		discoverer, _ = env.opposite()
 	}
-	if discoverer != nil && discoverer.snapshot().Patterns == history.PatternsHere {
+	if discoverer != nil && discoverer.snapshot().Patterns == topicstate.PatternsHere {
 		discoverer.refreshVerdict(ctx, nil)
 	}
 	return nil
@@ -431,7 +431,7 @@ func followRetirement(ctx context.Context, env *environment) error {
 		both := env.directions()
 		return both.retiredByOpposite() && !both.hasRunningPlan()
 	}
-	if err := env.own.setPatterns(ctx, history.PatternsOpposite, stillDue); err != nil || !stillDue() {
+	if err := env.own.setPatterns(ctx, topicstate.PatternsOpposite, stillDue); err != nil || !stillDue() {
 		return err
 	}
 	return env.Topology.SetShare(ctx, route.ShareAll)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -20,9 +20,9 @@ func TestRemovedDirectionStartsNoPlan(t *testing.T) {
 	defer p.start(ctx).Wait()
 	defer stop()
 	reverse := p.reverse.manager.loaded()
-	returned := history.Change{
-		Patterns: history.PatternsOpposite,
-		Promoted: map[string]*history.Promotion{"orders": {Target: "orders", Recorded: true, Failback: "earlier"}},
+	returned := topicstate.Change{
+		Patterns: topicstate.PatternsOpposite,
+		Promoted: map[string]*topicstate.Promotion{"orders": {Target: "orders", Recorded: true, Failback: "earlier"}},
 	}
 	require.NoError(t, reverse.env.promotions.Put(ctx, returned))
 
@@ -54,6 +54,6 @@ func TestRemovedTopicIsReportedWhileTheDirectionsHaveDifferentLeaders(t *testing
 	require.False(t, reported())
 	p.reverse.excluded = true
 	require.True(t, reported())
-	changePromotion(t, p.reverse, func(record *history.Promotion) { *record = history.Promotion{Target: "orders", At: time.Now()} })
+	changePromotion(t, p.reverse, func(record *topicstate.Promotion) { *record = topicstate.Promotion{Target: "orders", At: time.Now()} })
 	require.False(t, reported(), "the reverse direction has promoted the topic")
 }

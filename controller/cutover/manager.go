@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -198,7 +198,7 @@ func (m *Manager) Placement(ctx context.Context, discover bool) (Placement, erro
 	}
 
 	var discoveryErr error
-	if discover && current.env.promotions.State().Patterns == history.PatternsHere {
+	if discover && current.env.promotions.State().Patterns == topicstate.PatternsHere {
 		discoveryErr = current.env.observer.Discover(ctx)
 	}
 	if err = current.env.own.listTopics(ctx); err != nil {
@@ -407,7 +407,7 @@ func (m *Manager) Activity(ctx context.Context) (Activity, error) {
 		return Activity{}, err
 	}
 	both := current.env.directions()
-	discovers := both.own.Patterns == history.PatternsHere && !both.stateMayBeLost()
+	discovers := both.own.Patterns == topicstate.PatternsHere && !both.stateMayBeLost()
 	return Activity{Discovers: discovers, Ended: both.own.copiesNothing(), Idle: both.own.idle()}, nil
 }
 

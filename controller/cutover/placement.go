@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -107,7 +107,7 @@ func placementOf(now *snapshot, lost map[string]observe.Topic, own route.Directi
 	return placement
 }
 
-func stageOf(record *history.Promotion) Stage {
+func stageOf(record *topicstate.Promotion) Stage {
 	switch {
 	case !record.Retired.IsZero():
 		return StageRetired

@@ -9,15 +9,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -268,7 +268,7 @@ func stopTopics(ctx context.Context, env *environment, try *attempt) error {
 			record.Plan = try.Plan.ID
 			record.At = now
 		}
-		if err := env.promotions.Put(ctx, history.Change{Promoted: records}); err != nil {
+		if err := env.promotions.Put(ctx, topicstate.Change{Promoted: records}); err != nil {
 			return err
 		}
 	}
@@ -427,10 +427,10 @@ func readEndings(
 // storeEndings stores where the copies end. It first stores the records of other producers between the copies as known
 // gaps, so that a crash cannot leave them unreported.
 func storeEndings(
-	ctx context.Context, store *history.Store, known *gaps.Table, observed *observe.Observation,
+	ctx context.Context, store *topicstate.Store, known *gaps.Table, observed *observe.Observation,
 	parts []boundary.CutPartition,
 ) error {
-	records := map[string]*history.Promotion{}
+	records := map[string]*topicstate.Promotion{}
 	for _, name := range observed.Names() {
 		records[name] = store.State().Promoted[name].Clone()
 		records[name].Recorded = true
@@ -439,7 +439,7 @@ func storeEndings(
 	for _, part := range parts {
 		p := part.Checkpoint.Partition
 		cut := &records[p.Topic].Partitions[p.Partition]
-		*cut = history.Offsets{
+		*cut = topicstate.Offsets{
 			Source:   part.FirstUnmirrored(),
 			Target:   part.Ending.Next,
 			End:      cut.End,
@@ -453,7 +453,7 @@ func storeEndings(
 	if err := known.Add(ctx, foreign); err != nil {
 		return err
 	}
-	return store.Put(ctx, history.Change{Promoted: records})
+	return store.Put(ctx, topicstate.Change{Promoted: records})
 }
 
 // reportOffsets adds the cutover offsets of recorded topics to the report. If the source was reachable at the start,

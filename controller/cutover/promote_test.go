@@ -7,10 +7,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -42,12 +42,12 @@ func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
 	require.NoError(t, env.gaps.Read(ctx))
 	names := []string{"bills", "orders"}
 	data := planData{Options: Options{Kind: Promote}, Topics: map[string]observe.Topic{}}
-	promoted := map[string]*history.Promotion{}
+	promoted := map[string]*topicstate.Promotion{}
 	for _, name := range names {
-		promoted[name] = &history.Promotion{Target: name, Partitions: make([]history.Offsets, 1)}
+		promoted[name] = &topicstate.Promotion{Target: name, Partitions: make([]topicstate.Offsets, 1)}
 		data.Topics[name] = observe.TopicOf(promoted[name])
 	}
-	require.NoError(t, env.promotions.Put(ctx, history.Change{Promoted: promoted}))
+	require.NoError(t, env.promotions.Put(ctx, topicstate.Change{Promoted: promoted}))
 
 	try := newAttempt(env, &plan.Attempt[planData]{Plan: plan.New(data, names), Step: data.Steps()[0]}, nil)
 	require.NoError(t, recordStep(recordOffsets).run(ctx, env, try))

@@ -7,15 +7,15 @@ import (
 	"maps"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -93,7 +93,7 @@ func rebuilderOfCopies(env *environment, try *attempt) *rebuilder {
 			OnStandby: topic.Target,
 			OnActive:  name,
 			MayDelete: true, // the plan rebuilds all its topics
-			Saved:     cmp.Or(observed.Promotions.RebuildOf(name), &history.Rebuild{}).Definition,
+			Saved:     cmp.Or(observed.Promotions.RebuildOf(name), &topicstate.Rebuild{}).Definition,
 			Gaps:      gaps.Flipped(observed.Gaps[name]),
 		}
 	}
@@ -242,7 +242,7 @@ func seedFullCopy(ctx context.Context, env *environment, try *attempt) error {
 	if err := env.own.storeCheckpoints(ctx, seeds, replacedTargetsOf(rebuilt.Rebuild)); err != nil {
 		return err
 	}
-	if err := env.promotions.Put(ctx, history.Change{Returned: returned}); err != nil {
+	if err := env.promotions.Put(ctx, topicstate.Change{Returned: returned}); err != nil {
 		return err
 	}
 	return env.gaps.Change(ctx, rebuilt.Names(), func(name string, _ []offsets.Gap) []offsets.Gap {
@@ -253,7 +253,7 @@ func seedFullCopy(ctx context.Context, env *environment, try *attempt) error {
 // startFullCopy resumes the topics.
 func startFullCopy(ctx context.Context, env *environment, try *attempt) error {
 	counts := map[string]int32{}
-	rebuilt := map[string]*history.Rebuild{}
+	rebuilt := map[string]*topicstate.Rebuild{}
 	for name, topic := range try.topics() {
 		if !try.observed.Promotions.StoppedByRebuild(name) { // the step is repeated
 			continue
@@ -276,15 +276,15 @@ type mirroredTopics struct {
 
 // stop does not seal the checkpoints, so that an operator can continue the old copy if the plan ends before the deletion.
 func (m mirroredTopics) stop(ctx context.Context, rebuild *check.Rebuild) error {
-	err := m.env.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
-		begun := map[string]*history.Rebuild{}
+	err := m.env.promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
+		begun := map[string]*topicstate.Rebuild{}
 		for name, topic := range rebuild.Topics {
 			if !state.StoppedByRebuild(name) {
 				begun[name] = progressOf(rebuild.Active, name, topic.OnStandby)
 				begun[name].Stopped = true
 			}
 		}
-		return history.Change{Rebuilds: begun}, nil
+		return topicstate.Change{Rebuilds: begun}, nil
 	})
 	if err != nil {
 		return err
@@ -296,17 +296,17 @@ func (m mirroredTopics) stop(ctx context.Context, rebuild *check.Rebuild) error 
 }
 
 func (mirroredTopics) withDefinitions(
-	state *history.State, definitions map[string]*history.Definition,
-) (history.Change, error) {
-	changed := map[string]*history.Rebuild{}
+	state *topicstate.State, definitions map[string]*topicstate.Definition,
+) (topicstate.Change, error) {
+	changed := map[string]*topicstate.Rebuild{}
 	for name, definition := range definitions {
 		if !state.StoppedByRebuild(name) {
-			return history.Change{}, errChanged
+			return topicstate.Change{}, errChanged
 		}
 		changed[name] = new(*state.Rebuilds[name])
 		changed[name].Definition = definition
 	}
-	return history.Change{Rebuilds: changed}, nil
+	return topicstate.Change{Rebuilds: changed}, nil
 }
 
 func (m mirroredTopics) mirrored(

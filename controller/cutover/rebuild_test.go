@@ -19,9 +19,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -245,7 +245,7 @@ func TestRebuildReportsSettingsThatTheClusterReplacesAtTheCreation(t *testing.T)
 			return nil, nil, false
 		})
 		replacer := newTopicReplacer(DefaultConfig(), adminCluster{admin: a, timeout: time.Minute})
-		saved := &history.Definition{Partitions: 2, ReplicationFactor: 2, Configs: ownSettings().Configs}
+		saved := &topicstate.Definition{Partitions: 2, ReplicationFactor: 2, Configs: ownSettings().Configs}
 		require.Empty(t, replacer.replace(t.Context(), "orders", "orders", saved), name)
 
 		topics := map[string]check.RebuiltTopic{"orders": {OnStandby: "orders", Saved: saved, MayDelete: true}}
@@ -372,7 +372,7 @@ func TestRepeatedRebuildKeepsChangesToTheNewTopic(t *testing.T) {
 				}
 			})
 			a.pair.forward.wrote = func() {
-				stored, err := history.Read(t.Context(), a.pair.forward, route.Route{})
+				stored, err := topicstate.Read(t.Context(), a.pair.forward, route.Route{})
 				require.NoError(t, err)
 				if saved := stored.Rebuilt("orders"); test.empty && saved != nil && !saved.Created.IsZero() {
 					a.pair.kill()
@@ -503,8 +503,8 @@ func TestInterruptedRebuildIsWatchedWithoutRequests(t *testing.T) {
 	defer stop()
 	current, err := p.forward.manager.leading(ctx)
 	require.NoError(t, err)
-	stopped := map[string]*history.Rebuild{"orders": {Target: "orders", Stopped: true, Ends: []route.Offset{5}}}
-	require.NoError(t, current.env.promotions.Put(ctx, history.Change{Rebuilds: stopped}))
+	stopped := map[string]*topicstate.Rebuild{"orders": {Target: "orders", Stopped: true, Ends: []route.Offset{5}}}
+	require.NoError(t, current.env.promotions.Put(ctx, topicstate.Change{Rebuilds: stopped}))
 
 	stop() // every request fails from now on
 	require.NoError(t, rebuildWatcher{current.env}.update(ctx))

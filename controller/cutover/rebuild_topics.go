@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -45,10 +45,10 @@ func settingsLost(effect finding.Effect) finding.Rule {
 // describe reads the settings of topics that the standby has. Each topic is in one of the two results.
 func (r *topicReplacer) describe(
 	ctx context.Context, rebuild *check.Rebuild, names []string,
-) (map[string]*history.Definition, map[string]error) {
+) (map[string]*topicstate.Definition, map[string]error) {
 	all, unreadable := r.standby.settings(ctx, rebuild.StandbyNames(names))
 
-	found := map[string]*history.Definition{}
+	found := map[string]*topicstate.Definition{}
 	failed := map[string]error{}
 	for _, name := range names {
 		onStandby := rebuild.Topics[name].OnStandby
@@ -67,7 +67,7 @@ func (r *topicReplacer) describe(
 			failed[name] = fmt.Errorf("the broker does not return the value of the sensitive config %s", settings.HiddenOverride)
 			continue
 		}
-		found[name] = &history.Definition{
+		found[name] = &topicstate.Definition{
 			ID:                topic.ID,
 			Partitions:        int32(len(topic.Partitions)),
 			ReplicationFactor: int16(topic.ReplicationFactor()),
@@ -82,7 +82,7 @@ func (r *topicReplacer) describe(
 // for a topic, it returns a finding with the given effect, and the definition has only an ID.
 func (r *topicReplacer) definitions(
 	ctx context.Context, rebuild *check.Rebuild, effect finding.Effect,
-) (map[string]*history.Definition, finding.Set) {
+) (map[string]*topicstate.Definition, finding.Set) {
 	var problems finding.Set
 	names := rebuild.ToDelete()
 	found, failed := r.describe(ctx, rebuild, names)
@@ -114,7 +114,7 @@ func (r *topicReplacer) definitions(
 		}
 		if err != nil {
 			problems.AddTopic(settingsLost(effect), name, err.Error())
-			found[name] = &history.Definition{ID: rebuild.Standby.Topics[onStandby].ID}
+			found[name] = &topicstate.Definition{ID: rebuild.Standby.Topics[onStandby].ID}
 		}
 	}
 	return found, problems
@@ -122,7 +122,7 @@ func (r *topicReplacer) definitions(
 
 // newlyCreated returns the updated definitions of the deleted topics that exist again with their own settings, unless
 // their new IDs are already stored.
-func (r *topicReplacer) newlyCreated(ctx context.Context, rebuild *check.Rebuild) map[string]*history.Definition {
+func (r *topicReplacer) newlyCreated(ctx context.Context, rebuild *check.Rebuild) map[string]*topicstate.Definition {
 	var names []string
 	for name, topic := range rebuild.Topics {
 		saved := topic.Saved
@@ -132,7 +132,7 @@ func (r *topicReplacer) newlyCreated(ctx context.Context, rebuild *check.Rebuild
 		}
 	}
 
-	created := map[string]*history.Definition{}
+	created := map[string]*topicstate.Definition{}
 	present, _ := r.describe(ctx, rebuild, names) // definitions and finish report the errors
 	for name, now := range present {
 		if updated, _ := rebuild.Topics[name].Saved.Updated(now); updated.Created == now.ID {
@@ -145,7 +145,7 @@ func (r *topicReplacer) newlyCreated(ctx context.Context, rebuild *check.Rebuild
 // replace deletes a topic and creates it at once, which leaves little time for a client to cause an automatic creation.
 // The next attempt checks the result. A broker that is still deleting the topic responds that it exists.
 func (r *topicReplacer) replace(
-	ctx context.Context, name, onStandby string, definition *history.Definition,
+	ctx context.Context, name, onStandby string, definition *topicstate.Definition,
 ) (found finding.Set) {
 	if err := r.standby.admin.DeleteTopic(ctx, onStandby); err != nil {
 		found.AddTopic(finding.Delays.On(status.TopicNotDeleted), name, err.Error())
@@ -156,7 +156,7 @@ func (r *topicReplacer) replace(
 
 // create returns a finding if the standby rejects the request.
 func (r *topicReplacer) create(
-	ctx context.Context, name, onStandby string, definition *history.Definition,
+	ctx context.Context, name, onStandby string, definition *topicstate.Definition,
 ) (found finding.Set) {
 	if !r.requested[name] {
 		r.requested[name] = true

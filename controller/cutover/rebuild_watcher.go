@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -36,7 +36,7 @@ func (w rebuildWatcher) update(ctx context.Context) error {
 		return err
 	}
 
-	changed := map[string]*history.Rebuild{}
+	changed := map[string]*topicstate.Rebuild{}
 	for _, name := range names {
 		_, isMirrored := mirrored[name]
 		switch rebuild := before.Rebuilds[name]; {
@@ -44,26 +44,26 @@ func (w rebuildWatcher) update(ctx context.Context) error {
 			changed[name] = nil
 		case !rebuild.Stopped:
 		case !before.excluded(name): // an operator has added the topic again
-			changed[name] = &history.Rebuild{Target: rebuild.Target, Ends: rebuild.Ends}
+			changed[name] = &topicstate.Rebuild{Target: rebuild.Target, Ends: rebuild.Ends}
 		}
 	}
-	return w.env.promotions.Update(ctx, func(now *history.State) (history.Change, error) {
-		maps.DeleteFunc(changed, func(name string, _ *history.Rebuild) bool {
+	return w.env.promotions.Update(ctx, func(now *topicstate.State) (topicstate.Change, error) {
+		maps.DeleteFunc(changed, func(name string, _ *topicstate.Rebuild) bool {
 			return now.Rebuilds[name] != before.Rebuilds[name] || w.env.own.snapshot().plans.Busy(name)
 		})
-		return history.Change{Rebuilds: changed}, nil
+		return topicstate.Change{Rebuilds: changed}, nil
 	})
 }
 
 // abandon implements Manager.AbandonRebuild.
 func (w rebuildWatcher) abandon(ctx context.Context, name string) (bool, error) {
 	interrupted := false
-	err := w.env.promotions.Update(ctx, func(now *history.State) (history.Change, error) {
+	err := w.env.promotions.Update(ctx, func(now *topicstate.State) (topicstate.Change, error) {
 		interrupted = now.StoppedByRebuild(name) && !w.env.own.snapshot().plans.Busy(name)
 		if !interrupted {
-			return history.Change{}, nil
+			return topicstate.Change{}, nil
 		}
-		return history.Change{Rebuilds: map[string]*history.Rebuild{name: nil}}, nil
+		return topicstate.Change{Rebuilds: map[string]*topicstate.Rebuild{name: nil}}, nil
 	})
 	if err != nil || !interrupted {
 		return false, err

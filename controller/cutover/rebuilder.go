@@ -10,12 +10,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -43,7 +43,7 @@ type rebuildOwner interface {
 	// stop returns nil when no worker writes to the topics on the standby.
 	stop(ctx context.Context, rebuild *check.Rebuild) error
 	// withDefinitions returns the change that stores check.RebuiltTopic.Saved.
-	withDefinitions(state *history.State, definitions map[string]*history.Definition) (history.Change, error)
+	withDefinitions(state *topicstate.State, definitions map[string]*topicstate.Definition) (topicstate.Change, error)
 	// mirrored describes the mirrored records, apart from the known gaps, by partition of the standby.
 	mirrored(ctx context.Context, rebuild *check.Rebuild) (map[route.Partition]copyscan.Mirrored, error)
 }
@@ -366,7 +366,7 @@ func (r *rebuilder) stopWorkers(ctx context.Context) error {
 }
 
 // deleteCompared compares the topics that have records, and deletes them. No other function deletes such a topic.
-func (r *rebuilder) deleteCompared(ctx context.Context, definitions map[string]*history.Definition) error {
+func (r *rebuilder) deleteCompared(ctx context.Context, definitions map[string]*topicstate.Definition) error {
 	try := r.try
 	results, err := r.scan(ctx, copyscan.ForDeletion, nil)
 	if err != nil {
@@ -417,14 +417,14 @@ func (r *rebuilder) unchangedSince(ctx context.Context, topic check.RebuiltTopic
 
 // saveDefinitions stores the definitions of the topics to delete.
 func (r *rebuilder) saveDefinitions(
-	ctx context.Context, definitions map[string]*history.Definition, results map[string][]copyscan.Result,
+	ctx context.Context, definitions map[string]*topicstate.Definition, results map[string][]copyscan.Result,
 ) error {
 	records, err := r.copying.topicRecords().Get(ctx, r.StandbyNames(r.ToDelete()))
 	if err != nil {
 		return fmt.Errorf("read which topics the route has created on the standby: %w", err)
 	}
 
-	all := map[string]*history.Definition{}
+	all := map[string]*topicstate.Definition{}
 	for _, name := range r.ToDelete() {
 		saved := *definitions[name]
 		if !saved.Deleted() { // otherwise it describes the topic that was deleted earlier
@@ -438,8 +438,8 @@ func (r *rebuilder) saveDefinitions(
 	return r.storeDefinitions(ctx, all)
 }
 
-func (r *rebuilder) storeDefinitions(ctx context.Context, all map[string]*history.Definition) error {
-	return r.env.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
+func (r *rebuilder) storeDefinitions(ctx context.Context, all map[string]*topicstate.Definition) error {
+	return r.env.promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
 		return r.owner.withDefinitions(state, all)
 	})
 }
@@ -508,8 +508,8 @@ func (r replacedTargets) covers(c *offsets.Checkpoint) bool {
 }
 
 // progressOf returns the state of a new copy that has to reach the present end of a topic of the active cluster.
-func progressOf(active *logscan.Snapshot, onActive, onStandby string) *history.Rebuild {
-	progress := &history.Rebuild{Target: onStandby}
+func progressOf(active *logscan.Snapshot, onActive, onStandby string) *topicstate.Rebuild {
+	progress := &topicstate.Rebuild{Target: onStandby}
 	for _, p := range active.Partitions(onActive) {
 		end := active.Of(p).LastStable
 		if active.Of(p).Err != nil { // the copy is then complete when it has no lag

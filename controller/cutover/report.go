@@ -9,12 +9,12 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -168,7 +168,7 @@ func (r *Report) addGroups(added []groupsync.Group) {
 }
 
 // setPartitions replaces the partitions of some topics in a report. observed is nil if the clusters were not read.
-func (r *Report) setPartitions(promoted map[string]*history.Promotion, observed *observe.Observation) {
+func (r *Report) setPartitions(promoted map[string]*topicstate.Promotion, observed *observe.Observation) {
 	others := slices.DeleteFunc(slices.Clone(r.Partitions), func(p Partition) bool { return promoted[p.Topic] != nil })
 	r.Partitions = slices.Concat(others, withDifferences(partitionsOf(promoted), observed))
 	slices.SortFunc(r.Partitions, func(a, b Partition) int { return a.source().Compare(b.source()) })
@@ -279,8 +279,8 @@ func (p *Partition) source() route.Partition {
 }
 
 // partitionsOf lists the partitions of promoted topics, sorted.
-func partitionsOf(promoted map[string]*history.Promotion) (all []Partition) {
-	for p, cut := range history.Partitions(promoted) {
+func partitionsOf(promoted map[string]*topicstate.Promotion) (all []Partition) {
+	for p, cut := range topicstate.Partitions(promoted) {
 		part := Partition{
 			Topic:           p.Topic,
 			Partition:       p.Partition,
@@ -355,16 +355,16 @@ type Promotion struct {
 	// Manager.DescribePromotions sets it, for a topic that was failed back.
 	StandbySettings map[string]topicconfig.Setting `json:"standby_settings,omitempty"`
 
-	written int64 // see history.Promotion.Written
+	written int64 // see topicstate.Promotion.Written
 }
 
 // listPromotions lists the promoted topics, sorted.
-func listPromotions(state *history.State) []Promotion {
+func listPromotions(state *topicstate.State) []Promotion {
 	all := make([]Promotion, 0, len(state.Promoted))
 	for _, name := range slices.Sorted(maps.Keys(state.Promoted)) {
 		record := state.Promoted[name]
 		totals := Totals{}
-		parts := append([]Partition{}, partitionsOf(map[string]*history.Promotion{name: record})...)
+		parts := append([]Partition{}, partitionsOf(map[string]*topicstate.Promotion{name: record})...)
 		totals.setPartitions(parts)
 		all = append(all, Promotion{
 			Topic:       name,

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -19,7 +19,7 @@ type Kind string
 // The kinds of cutovers.
 const (
 	// Promote is a planned cutover. Both clusters are up, and no record is left on the source.
-	Promote Kind = history.KindPromote
+	Promote Kind = topicstate.KindPromote
 	// Failover is a cutover without the source.
 	Failover Kind = "failover"
 	// Failback mirrors promoted topics in the opposite direction.

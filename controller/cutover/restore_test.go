@@ -6,9 +6,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
@@ -24,7 +24,7 @@ func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	plans := plan.NewStore[planData](saved, hclog.NewNullLogger(), func() bool { return true })
 	require.NoError(t, plans.Put(t.Context(), finished))
 	require.NoError(t, plans.Put(t.Context(), running))
-	changePromotion(t, saved, func(record *history.Promotion) { *record = history.Promotion{Target: "orders", Plan: "1"} })
+	changePromotion(t, saved, func(record *topicstate.Promotion) { *record = topicstate.Promotion{Target: "orders", Plan: "1"} })
 	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })

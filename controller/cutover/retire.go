@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -60,7 +60,7 @@ func discoveredByReverse(ctx context.Context, env *environment, _ []string) (map
 				topics[topic.Target] = observe.Topic{Target: target}
 			}
 		}
-	case env.promotions.State().Patterns == history.PatternsOpposite:
+	case env.promotions.State().Patterns == topicstate.PatternsOpposite:
 		return env.own.unmirrored().candidates(ctx)
 	}
 	return topics, nil
@@ -120,14 +120,14 @@ func checkWithoutOpposite(env *environment, try *attempt, exists bool) error {
 // retireTopics accepts the gaps that the dry run has reported, and ends the watch and the mirroring of the topics.
 func retireTopics(ctx context.Context, env *environment, try *attempt) error {
 	promoted := env.promotions.State().Promoted
-	retired := map[string]*history.Promotion{}
+	retired := map[string]*topicstate.Promotion{}
 	tails := map[string][]offsets.Gap{}
 	var mirroredBack []string
 	for name, topic := range try.topics() {
 		if promoted[name] == nil && !slices.Contains(try.data.Created, name) {
 			return finding.Refusal(try.data.Route, status.NotPromoted, name)
 		}
-		record := cmp.Or(promoted[name], &history.Promotion{
+		record := cmp.Or(promoted[name], &topicstate.Promotion{
 			Target:   topic.Target,
 			Kind:     string(Failback),
 			Plan:     try.Plan.ID,
@@ -153,9 +153,9 @@ func retireTopics(ctx context.Context, env *environment, try *attempt) error {
 	if err := env.gaps.Accept(ctx, try.Names(), func(*offsets.Gap) bool { return true }); err != nil {
 		return err
 	}
-	change := history.Change{Promoted: retired}
+	change := topicstate.Change{Promoted: retired}
 	if try.data.WholeRoute {
-		change.Patterns = history.PatternsPromoted
+		change.Patterns = topicstate.PatternsPromoted
 	}
 	if err := env.promotions.Put(ctx, change); err != nil {
 		return err
@@ -184,7 +184,7 @@ func retireTopics(ctx context.Context, env *environment, try *attempt) error {
 
 // stopRediscovered stops the topics that the opposite direction mirrors without a failback. The forward direction
 // discovers all topics again if it has lost its state with a replaced cluster.
-func stopRediscovered(ctx context.Context, env *environment, retired map[string]*history.Promotion) error {
+func stopRediscovered(ctx context.Context, env *environment, retired map[string]*topicstate.Promotion) error {
 	both := env.directions()
 	var targets []string
 	for _, record := range retired {

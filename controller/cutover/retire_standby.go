@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -34,7 +34,7 @@ func (s standbyRetirement) begin(ctx context.Context, targets []string) error {
 // whole reports whether the route has no more use for its source.
 func (s standbyRetirement) whole() bool {
 	both := s.env.directions()
-	ended := both.own.Patterns == history.PatternsPromoted && len(both.own.Promoted) > 0
+	ended := both.own.Patterns == topicstate.PatternsPromoted && len(both.own.Promoted) > 0
 	return ended && both.retiredWith(func(string) bool { return false })
 }
 
@@ -66,7 +66,7 @@ func (s standbyRetirement) stop(ctx context.Context, targets []string) error {
 
 // withoutMovedBack returns the target topics to which the retirement applies. back is the state of the reverse direction.
 // The gaps of the other topics must not be accepted, because the operator has not seen them.
-func (s standbyRetirement) withoutMovedBack(targets []string, back *history.State) []string {
+func (s standbyRetirement) withoutMovedBack(targets []string, back *topicstate.State) []string {
 	moved := map[string]bool{}
 	for _, record := range s.env.promotions.State().Promoted {
 		moved[record.Target] = back.Supersedes(record)
@@ -89,10 +89,10 @@ func (s standbyRetirement) stopPending(ctx context.Context) error {
 
 // resumed returns the promotions of the retired topics that an operator has added to the reverse direction again, or that
 // had moved back before, without their retirement.
-func (s standbyRetirement) resumed(back *history.State) map[string]*history.Promotion {
+func (s standbyRetirement) resumed(back *topicstate.State) map[string]*topicstate.Promotion {
 	both := s.env.directions()
 	pending := s.env.Topology.Reverse().Pending
-	records := map[string]*history.Promotion{}
+	records := map[string]*topicstate.Promotion{}
 	for name, record := range both.own.Promoted {
 		addedAgain := both.mirrorsBack(record.Target) && !slices.Contains(pending, record.Target)
 		if record.StandbyRetired() && (addedAgain || back.Supersedes(record)) {
@@ -104,13 +104,13 @@ func (s standbyRetirement) resumed(back *history.State) map[string]*history.Prom
 }
 
 // revoke ends the retirement of the resumed topics.
-func (s standbyRetirement) revoke(ctx context.Context, back *history.State) error {
-	change := history.Change{Promoted: s.resumed(back)}
+func (s standbyRetirement) revoke(ctx context.Context, back *topicstate.State) error {
+	change := topicstate.Change{Promoted: s.resumed(back)}
 	own := s.env.promotions.State()
-	endedDiscovery := own.Patterns == history.PatternsPromoted && len(own.Unsettled()) == 0
+	endedDiscovery := own.Patterns == topicstate.PatternsPromoted && len(own.Unsettled()) == 0
 	reverseInUse := len(change.Promoted)+len(back.Unsettled()) > 0
-	if endedDiscovery && reverseInUse && back.Patterns != history.PatternsOpposite {
-		change.Patterns = history.PatternsOpposite // as before the retirement of the whole route
+	if endedDiscovery && reverseInUse && back.Patterns != topicstate.PatternsOpposite {
+		change.Patterns = topicstate.PatternsOpposite // as before the retirement of the whole route
 	}
 	return s.env.promotions.Put(ctx, change)
 }

@@ -7,10 +7,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -23,7 +23,7 @@ type selector struct {
 	// Mirrored is true if the procedure applies to mirrored topics. Otherwise it applies only to promoted topics.
 	Mirrored bool
 	// Promoted decides about a topic that is promoted.
-	Promoted func(both directions, name string, record *history.Promotion) choice
+	Promoted func(both directions, name string, record *topicstate.Promotion) choice
 	// OnTarget returns further topics that the request can select. They were created on the target, so they have no
 	// promotion. It may be nil.
 	OnTarget func(ctx context.Context, env *environment, patterns []string) (map[string]observe.Topic, error)
@@ -55,21 +55,21 @@ const (
 	wrongDirection
 )
 
-func chooseForPromote(_ directions, _ string, record *history.Promotion) choice {
+func chooseForPromote(_ directions, _ string, record *topicstate.Promotion) choice {
 	if stageOf(record) == StageFailedBack {
 		return wrongDirection
 	}
 	return alreadyDone
 }
 
-func chooseForFailover(both directions, name string, record *history.Promotion) choice {
+func chooseForFailover(both directions, name string, record *topicstate.Promotion) choice {
 	if !record.Recorded && !both.own.plans.Busy(name) { // its plan was lost, for example with a restored backup
 		return includeTopic
 	}
 	return chooseForPromote(both, name, record)
 }
 
-func chooseForFailback(both directions, _ string, record *history.Promotion) choice {
+func chooseForFailback(both directions, _ string, record *topicstate.Promotion) choice {
 	switch {
 	case record.Failback == "", record.StandbyRetired():
 		return includeTopic
@@ -80,9 +80,9 @@ func chooseForFailback(both directions, _ string, record *history.Promotion) cho
 }
 
 // chooseForRebuild leaves the refusal of a promoted topic to check.ExclusiveTargets.
-func chooseForRebuild(directions, string, *history.Promotion) choice { return includeTopic }
+func chooseForRebuild(directions, string, *topicstate.Promotion) choice { return includeTopic }
 
-func chooseForForcedFailback(both directions, _ string, record *history.Promotion) choice {
+func chooseForForcedFailback(both directions, _ string, record *topicstate.Promotion) choice {
 	// A rebuild that has ended early leaves the topic stopped in the opposite direction.
 	stillStandby := both.opposite != nil && !both.movedBack(record)
 	if record.Failback == "" || !both.oppositeExists || stillStandby {
@@ -91,14 +91,14 @@ func chooseForForcedFailback(both directions, _ string, record *history.Promotio
 	return wrongDirection
 }
 
-func chooseForUndo(_ directions, _ string, record *history.Promotion) choice {
+func chooseForUndo(_ directions, _ string, record *topicstate.Promotion) choice {
 	if record.Failback != "" {
 		return wrongDirection
 	}
 	return includeTopic
 }
 
-func chooseForRetire(both directions, name string, record *history.Promotion) choice {
+func chooseForRetire(both directions, name string, record *topicstate.Promotion) choice {
 	switch {
 	case record.Failback != "" && both.movedBack(record):
 		return wrongDirection
@@ -119,8 +119,8 @@ type selected struct {
 	both         directions
 	discoveryErr error // why mirrored may lack a new topic
 
-	topics     map[string]observe.Topic      // those of the new plan
-	finished   map[string]*history.Promotion // those for which the cutover is done
+	topics     map[string]observe.Topic         // those of the new plan
+	finished   map[string]*topicstate.Promotion // those for which the cutover is done
 	wholeRoute bool
 	found      finding.Set
 }
@@ -130,7 +130,7 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 	var discoveryErr error
 	switch {
 	case by.WithoutSource:
-	case env.promotions.State().Patterns == history.PatternsPromoted:
+	case env.promotions.State().Patterns == topicstate.PatternsPromoted:
 		if err := env.watcher.FindUnmirrored(ctx); err != nil {
 			return nil, err
 		}
@@ -285,7 +285,7 @@ func NoMatchError(pattern string) error {
 // classify decides about each topic that matches, and returns those that belong to the opposite direction.
 func (s *selected) classify(by selector) (returned []string) {
 	s.topics = map[string]observe.Topic{}
-	s.finished = map[string]*history.Promotion{}
+	s.finished = map[string]*topicstate.Promotion{}
 	for _, name := range s.names {
 		record := s.both.own.Promoted[name]
 		if topic, found := s.onTarget[name]; found {

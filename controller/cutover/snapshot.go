@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -15,7 +15,7 @@ import (
 
 // snapshot is the state of one direction at one moment. It must not be changed.
 type snapshot struct {
-	*history.State
+	*topicstate.State
 
 	direction     route.Direction
 	plans         *plan.List[planData]
@@ -90,7 +90,7 @@ func (s *snapshot) hasGapsToReport(ignored []status.Ignore) bool {
 }
 
 // ended reports whether a cutover of the whole route has left the direction without a standby topic.
-func (s *snapshot) ended() bool { return s.Patterns != history.PatternsHere && s.mirrorsNothing() }
+func (s *snapshot) ended() bool { return s.Patterns != topicstate.PatternsHere && s.mirrorsNothing() }
 
 // copiesNothing and idle are Activity.Ended and Activity.Idle.
 func (s *snapshot) copiesNothing() bool { return s.ended() && len(s.copyOnly) == 0 }
@@ -118,7 +118,7 @@ func (d directions) hasRunningPlan() bool {
 }
 
 // handedOver reports whether a topic was failed back to a direction that exists, and whose status therefore covers it.
-func (d directions) handedOver(record *history.Promotion) bool {
+func (d directions) handedOver(record *topicstate.Promotion) bool {
 	return record != nil && record.Failback != "" && d.oppositeExists
 }
 
@@ -137,7 +137,7 @@ func (d directions) dropped(name string) bool {
 }
 
 // failingBack returns the promotions of the opposite direction for which a failback is running.
-func (d directions) failingBack() (records []*history.Promotion) {
+func (d directions) failingBack() (records []*topicstate.Promotion) {
 	if d.opposite == nil {
 		return nil
 	}
@@ -214,7 +214,7 @@ func (d directions) promotedBack(target string, since time.Time) bool {
 }
 
 // movedBack reports whether a promotion of the opposite direction supersedes one of this direction.
-func (d directions) movedBack(record *history.Promotion) bool {
+func (d directions) movedBack(record *topicstate.Promotion) bool {
 	return d.opposite != nil && d.opposite.Supersedes(record)
 }
 
@@ -226,7 +226,7 @@ func (d directions) retiredWith(retiring func(name string) bool) bool {
 		}
 	}
 	if d.own.direction == route.Reverse { // the forward direction keeps the topics that have never moved
-		return d.own.mirrorsNothing() && d.own.Patterns != history.PatternsOpposite
+		return d.own.mirrorsNothing() && d.own.Patterns != topicstate.PatternsOpposite
 	}
 	return d.own.mirrorsNothing() && (d.opposite == nil || len(d.opposite.Unsettled()) == 0)
 }
@@ -244,12 +244,12 @@ func (d directions) retiredByOpposite() bool {
 // holdsPatterns reports whether neither direction discovers topics, and this direction's next failback must change that.
 func (d directions) holdsPatterns() bool {
 	switch {
-	case d.own.Patterns != history.PatternsOpposite:
-		return d.own.Patterns == history.PatternsPromoted
+	case d.own.Patterns != topicstate.PatternsOpposite:
+		return d.own.Patterns == topicstate.PatternsPromoted
 	case d.opposite == nil: // of the directions that start again with an empty state, only the forward one discovers topics
 		return d.own.direction != route.Reverse
 	}
-	return d.opposite.Patterns == history.PatternsOpposite
+	return d.opposite.Patterns == topicstate.PatternsOpposite
 }
 
 // needsListing reports whether the direction has work to do, or has a topic that an unfinished rebuild has stopped.

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -120,7 +120,7 @@ func (d *draft) applyRepeated(ctx context.Context) error {
 // stored promotions.
 func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, err error) {
 	env := d.leader.env
-	endsDiscovery := d.data.WholeRoute && env.promotions.State().Patterns == history.PatternsHere
+	endsDiscovery := d.data.WholeRoute && env.promotions.State().Patterns == topicstate.PatternsHere
 	changes := endsDiscovery || len(d.replaced) > 0 || d.req.acceptsGaps()
 	if !d.req.DryRun {
 		if err = d.applyRepeated(ctx); err != nil {

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/events"

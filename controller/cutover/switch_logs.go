@@ -7,8 +7,8 @@ import (
 	"maps"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"

@@ -9,13 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -104,7 +104,7 @@ func checkUnwritten(ctx context.Context, env *environment, try *attempt) error {
 // blocker can be accepted, because the target may have had the topic before the cutover.
 func checkCreatedTopics(ctx context.Context, env *environment, try *attempt) error {
 	state := try.observed.Promotions
-	if state.Patterns != history.PatternsPromoted {
+	if state.Patterns != topicstate.PatternsPromoted {
 		return nil
 	}
 	found, err := targetTopics(ctx, env, state)
@@ -191,8 +191,8 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return err
 	}
-	hadDiscovery := func() bool { return env.promotions.State().Patterns == history.PatternsPromoted }
-	if err = env.own.setPatterns(ctx, history.PatternsHere, hadDiscovery); err != nil {
+	hadDiscovery := func() bool { return env.promotions.State().Patterns == topicstate.PatternsPromoted }
+	if err = env.own.setPatterns(ctx, topicstate.PatternsHere, hadDiscovery); err != nil {
 		return err
 	}
 	followTopics(ctx, env.own, try)

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -45,7 +45,7 @@ func watchesTarget(both directions) bool {
 	own := both.own
 	targetWasActive := len(own.Promoted)+len(own.Returned) > 0
 	mirrorsBack := both.opposite != nil && !both.opposite.mirrorsNothing()
-	return targetWasActive && own.Patterns != history.PatternsOpposite && (!own.ended() || mirrorsBack)
+	return targetWasActive && own.Patterns != topicstate.PatternsOpposite && (!own.ended() || mirrorsBack)
 }
 
 // refresh compares the topics of both clusters. After an error, the previous result stays.
@@ -144,10 +144,10 @@ func (u *unmirroredTopics) storeUnrelated(ctx context.Context) error {
 	for _, topic := range topics {
 		unrelated[topic.Target] = true
 	}
-	if err = u.env.promotions.Put(ctx, history.Change{Unrelated: unrelated}); err != nil {
+	if err = u.env.promotions.Put(ctx, topicstate.Change{Unrelated: unrelated}); err != nil {
 		return err
 	}
-	return u.env.promotions.Put(ctx, history.Change{TargetListed: true}) // last, because a change is not atomic
+	return u.env.promotions.Put(ctx, topicstate.Change{TargetListed: true}) // last, because a change is not atomic
 }
 
 // conditions returns a condition for each topic of list that the configuration does not ignore.

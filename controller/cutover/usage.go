@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 )
 
 // Sides says on which cluster the applications of a direction's topics are. The maps lead from source to target topics.
@@ -86,7 +86,7 @@ type ownUsage struct {
 }
 
 func ownUsageOf(both directions) *ownUsage {
-	own := &ownUsage{Sides: both.sides(), promotions: map[string]string{}, discovers: both.own.Patterns == history.PatternsHere}
+	own := &ownUsage{Sides: both.sides(), promotions: map[string]string{}, discovers: both.own.Patterns == topicstate.PatternsHere}
 	if own.Sides == nil {
 		own.Sides = newSides(both.own)
 		own.discovers = true

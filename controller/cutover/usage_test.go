@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -18,7 +18,7 @@ func TestUsageHasNoTargetNameThatOnlyStoredStateClaims(t *testing.T) {
 		for _, name := range []string{allowed, other} {
 			state.mirrored[name] = observe.Topic{Target: name}
 			if promoted {
-				state.Promoted[name] = &history.Promotion{Target: name}
+				state.Promoted[name] = &topicstate.Promotion{Target: name}
 			}
 		}
 		state.permit = func(topic, _ string) error {

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -21,7 +21,7 @@ import (
 type Finder struct {
 	Source, Target *boundary.Cluster
 	Checkpoints    boundary.CheckpointStore
-	Promotions     *history.Store
+	Promotions     *topicstate.Store
 	Table          *Table
 	// MirroredBack reports whether the opposite direction is known to mirror a target topic.
 	MirroredBack func(target string) bool
@@ -32,7 +32,7 @@ type Finder struct {
 func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why Purpose) (*Measurement, error) {
 	measured := &Measurement{
 		Observation: observed.Without(nil), // a copy, to which prepare adds partitions
-		Promoted:    map[string]*history.Promotion{},
+		Promoted:    map[string]*topicstate.Promotion{},
 		Failed:      map[route.Partition]error{},
 	}
 	var unproven []boundary.CutPartition
@@ -58,8 +58,8 @@ func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why
 }
 
 func (f *Finder) store(ctx context.Context, measured *Measurement, tails map[string][]offsets.Gap, why Purpose) error {
-	return f.Promotions.Update(ctx, func(state *history.State) (history.Change, error) {
-		changed := map[string]*history.Promotion{}
+	return f.Promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
+		changed := map[string]*topicstate.Promotion{}
 		for name, record := range measured.Promoted {
 			now := state.Promoted[name]
 			// After a failback or an undo, the source's records are no longer stranded, so an older measurement is invalid.
@@ -73,7 +73,7 @@ func (f *Finder) store(ctx context.Context, measured *Measurement, tails map[str
 			}
 		}
 		// The gaps are stored first, so that a record never has an offset whose gap is missing.
-		return history.Change{Promoted: changed}, f.Table.Add(ctx, tails)
+		return topicstate.Change{Promoted: changed}, f.Table.Add(ctx, tails)
 	})
 }
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/revision"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -346,14 +346,14 @@ func (w *ForeignWatcher) store(
 	before := observed.Promotions
 	finder := w.deps.Finder
 	omitted = map[string]bool{}
-	err = finder.Promotions.Update(ctx, func(now *history.State) (history.Change, error) {
+	err = finder.Promotions.Update(ctx, func(now *topicstate.State) (topicstate.Change, error) {
 		for name := range found {
 			if cmp.Or(before.Promoted[name], now.Promoted[name]) != nil || now.Returned[name] != before.Returned[name] {
 				omitted[name] = true
 				delete(found, name)
 			}
 		}
-		return history.Change{}, finder.Table.Add(ctx, found)
+		return topicstate.Change{}, finder.Table.Add(ctx, found)
 	})
 	return omitted, err
 }

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -17,7 +17,7 @@ import (
 func TestSearchIsRepeatedIfACutoverHasDroppedItsGaps(t *testing.T) {
 	t.Parallel()
 	documents := &storetest.Documents{}
-	promotions := history.NewStore(documents, route.Route{}, func() bool { return true })
+	promotions := topicstate.NewStore(documents, route.Route{}, func() bool { return true })
 	watcher := NewWatcher(time.Second, Deps{Finder: &Finder{Promotions: promotions, Table: NewTable(documents)}}).Foreign
 	require.NoError(t, watcher.LoadProgress(t.Context()))
 
@@ -27,7 +27,7 @@ func TestSearchIsRepeatedIfACutoverHasDroppedItsGaps(t *testing.T) {
 	}
 
 	outdated := &observe.Observation{Promotions: promotions.State()}
-	require.NoError(t, promotions.Put(t.Context(), history.Change{Returned: map[string]*boundary.Returned{"orders": {}}}))
+	require.NoError(t, promotions.Put(t.Context(), topicstate.Change{Returned: map[string]*boundary.Returned{"orders": {}}}))
 	stored, err := watcher.storeStep(t.Context(), outdated, step, "orders")
 	require.NoError(t, err)
 	require.False(t, stored)

@@ -3,13 +3,13 @@ package gaps
 import (
 	"context"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// This file advances history.Offsets.Reported over the offsets that no producer has written since the cutover. Their
+// This file advances topicstate.Offsets.Reported over the offsets that no producer has written since the cutover. Their
 // records stay in a known gap, but they are no reason to search for a producer.
 
 // skipStrandedTails finds where the stranded tails end, in the partitions that were read for the first time since a
@@ -18,7 +18,7 @@ import (
 func skipStrandedTails(ctx context.Context, source *wire.Client, measured *Measurement) {
 	all := measured.Source.Leaders()
 	byTime := map[int64]map[route.Partition]int32{}
-	for p, cut := range history.Partitions(measured.Promoted) {
+	for p, cut := range topicstate.Partitions(measured.Promoted) {
 		before := measured.Promotions.Promoted[p.Topic]
 		readBefore := int(p.Partition) < len(before.Partitions) && before.Partitions[p.Partition].Proven
 		if readBefore || before.Planned() || !cut.Measured || cut.Reported == cut.End {
@@ -47,7 +47,7 @@ func skipStrandedTails(ctx context.Context, source *wire.Client, measured *Measu
 // After an error, the next measurement repeats the read.
 func skipMarkers(ctx context.Context, source *wire.Client, measured *Measurement) {
 	ranges := map[route.Partition]logscan.Range{}
-	for p, cut := range history.Partitions(measured.Promoted) {
+	for p, cut := range topicstate.Partitions(measured.Promoted) {
 		if from := max(cut.Reported, cut.Source); cut.Measured && from < cut.End {
 			ranges[p] = logscan.Range{From: from, To: cut.End}
 		}

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -26,7 +26,7 @@ const (
 type Measurement struct {
 	*observe.Observation
 
-	Promoted   map[string]*history.Promotion // the updated records of the topics that are not failed back
+	Promoted   map[string]*topicstate.Promotion // the updated records of the topics that are not failed back
 	Boundaries map[route.Partition]boundary.Boundary
 	Failed     map[route.Partition]error
 }
@@ -58,7 +58,7 @@ func (m *Measurement) prepare(name string, why Purpose) (unproven []boundary.Cut
 	if readable {
 		record.SourceID = cmp.Or(record.SourceID, m.Source.Topics[name].ID)
 		for n := len(record.Partitions); n < len(m.Source.Partitions(name)); n++ {
-			record.Partitions = append(record.Partitions, history.Offsets{End: -1, Reported: -1})
+			record.Partitions = append(record.Partitions, topicstate.Offsets{End: -1, Reported: -1})
 		}
 	}
 

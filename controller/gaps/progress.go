@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/revision"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"

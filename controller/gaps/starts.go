@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -40,7 +40,7 @@ type Deps struct {
 	// Busy reports whether a running cutover has work to do for a topic.
 	Busy func(topic string) bool
 	// HandedOver reports whether the opposite direction has the gaps of a topic. The record may be nil.
-	HandedOver func(*history.Promotion) bool
+	HandedOver func(*topicstate.Promotion) bool
 	// ListedByRebuild reports whether the latest dry run of a rebuild has listed all offsets of a range.
 	ListedByRebuild func(*Gap) bool
 }
@@ -51,7 +51,7 @@ type Watcher struct {
 	poll       time.Duration
 	deps       Deps
 	table      *Table
-	promotions *history.Store
+	promotions *topicstate.Store
 	// Foreign watches the target of the mirrored topics.
 	Foreign *ForeignWatcher
 
@@ -120,7 +120,7 @@ func (w *Watcher) CheckSource(ctx context.Context) error {
 
 // HangingTransactions returns a condition for each promoted partition whose stranded tail is unknown because of a hanging
 // transaction. It does no I/O.
-func (w *Watcher) HangingTransactions(state *history.State) (all []status.Condition) {
+func (w *Watcher) HangingTransactions(state *topicstate.State) (all []status.Condition) {
 	hanging := *cmp.Or(w.hanging.Load(), &map[route.Partition]string{})
 	for _, p := range slices.SortedFunc(maps.Keys(hanging), route.Partition.Compare) {
 		if record := state.Promoted[p.Topic]; record != nil && !record.Settled() {
@@ -166,7 +166,7 @@ const rediscoveryTimeout = 20 * time.Second
 // although the source can be read, it fails, because a list of the stranded records would look complete.
 func (w *Watcher) FindUnmirrored(ctx context.Context) error {
 	deadline := time.Now().Add(rediscoveryTimeout)
-	for w.promotions.State().Patterns == history.PatternsPromoted {
+	for w.promotions.State().Patterns == topicstate.PatternsPromoted {
 		failure := w.deps.Observer.Discover(ctx)
 		if failure == nil {
 			return w.promoteUnmirrored(ctx)
@@ -189,49 +189,49 @@ func (w *Watcher) promoteUnmirrored(ctx context.Context) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return w.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
-		latest := &history.Promotion{}
+	return w.promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
+		latest := &topicstate.Promotion{}
 		for _, name := range state.Unsettled() {
 			if state.Promoted[name].Plan > latest.Plan {
 				latest = state.Promoted[name]
 			}
 		}
-		if state.Patterns != history.PatternsPromoted || latest.Plan == "" {
-			return history.Change{}, nil
+		if state.Patterns != topicstate.PatternsPromoted || latest.Plan == "" {
+			return topicstate.Change{}, nil
 		}
 
-		added := map[string]*history.Promotion{}
+		added := map[string]*topicstate.Promotion{}
 		for _, name := range names {
 			if target := w.deps.TargetName(name); target != "" && state.Promoted[name] == nil {
-				added[name] = &history.Promotion{
+				added[name] = &topicstate.Promotion{
 					Target:     target,
 					Kind:       latest.Kind,
 					Plan:       latest.Plan,
 					At:         latest.At,
 					Recorded:   true,
-					Partitions: []history.Offsets{{End: -1, Reported: -1}},
+					Partitions: []topicstate.Offsets{{End: -1, Reported: -1}},
 				}
 			}
 		}
-		return history.Change{Promoted: added}, nil
+		return topicstate.Change{Promoted: added}, nil
 	})
 }
 
 // standbyWritten reports whether a topic has records of producers that have missed a failback or an undo.
-func (w *Watcher) standbyWritten(state *history.State, name string) bool {
+func (w *Watcher) standbyWritten(state *topicstate.State, name string) bool {
 	return state.Returned[name] != nil && state.Promoted[name] == nil &&
 		hasForeign(w.table.Known()[name], state.Returned[name])
 }
 
 // own returns the gaps for which this direction is responsible. A failback hands those of a topic to the opposite one.
-func (w *Watcher) own(state *history.State) map[string][]offsets.Gap {
+func (w *Watcher) own(state *topicstate.State) map[string][]offsets.Gap {
 	known := maps.Clone(w.table.Known())
 	maps.DeleteFunc(known, func(name string, _ []offsets.Gap) bool { return w.deps.HandedOver(state.Promoted[name]) })
 	return known
 }
 
 // Conditions returns a condition for each topic and code that has a gap which is not accepted. It does no I/O.
-func (w *Watcher) Conditions(state *history.State) (all []status.Condition) {
+func (w *Watcher) Conditions(state *topicstate.State) (all []status.Condition) {
 	known := w.own(state)
 	names := w.deps.Route
 	for _, name := range slices.Sorted(maps.Keys(known)) {

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -66,7 +66,7 @@ func TestFailoverDoesNotPromiseThatAClientContinuesWithoutItsTopic(t *testing.T)
 	observed := &observe.Observation{
 		Topics:     map[string]observe.Topic{"orders": {Target: "orders", Partitions: 1}},
 		Partitions: []route.Partition{{Topic: "orders"}},
-		Promotions: &history.State{},
+		Promotions: &topicstate.State{},
 		Source:     &logscan.Snapshot{},
 		Target:     &logscan.Snapshot{Topics: map[string]wire.TopicMetadata{"orders": {Err: kerr.UnknownTopicOrPartition}}},
 	}

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"

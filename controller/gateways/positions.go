@@ -3,8 +3,8 @@ package gateways
 import (
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -61,7 +61,7 @@ func shiftsAfterDrain(clients *Clients, p route.Partition) string {
 	filling := observed.Filled && !held && observed.Reported(p).Offsets != status.AlignmentDifferent
 	longer := checkpoint.TargetOffset > checkpoint.SourceOffset
 	shorter := checkpoint.TargetOffset < checkpoint.SourceOffset
-	if shifts := check.Shifts(&checkpoint, source.Start, longer || shorter && !filling); shifts != "" {
+	if shifts := boundary.Shifts(&checkpoint, source.Start, longer || shorter && !filling); shifts != "" {
 		return shifts
 	}
 
@@ -83,7 +83,7 @@ func shiftsInFailover(clients *Clients, p route.Partition) string {
 	}
 	longer := checkpoint.TargetOffset > checkpoint.SourceOffset
 	shorter := checkpoint.TargetOffset < checkpoint.SourceOffset
-	return check.Shifts(&checkpoint, observed.Source.Of(p).Start, longer || shorter && !observed.Filled)
+	return boundary.Shifts(&checkpoint, observed.Source.Of(p).Start, longer || shorter && !observed.Filled)
 }
 
 // checkShifted notes what different offsets mean for a consumer, whether it is a group member or not.

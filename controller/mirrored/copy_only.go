@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )

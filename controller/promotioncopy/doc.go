@@ -1,5 +1,5 @@
 // Package promotioncopy keeps a copy of a route's promotions in its lineage records (see package lineage). Package
-// cutover/history stores the promotions themselves.
+// topicstate stores the promotions themselves.
 //
 // The lineage record of a target topic is on the target, but outside the state topic. It therefore still shows a
 // promotion after the state was lost, truncated or restored from an older backup. Without it, the route would resume

@@ -8,9 +8,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -34,7 +34,7 @@ type Catalog interface {
 	// Reverse describes the reverse direction of a route. It does no I/O.
 	Reverse(name string) route.ReverseState
 	// ReadPromotions reads the promotions of a direction that a catalog has, without starting that direction.
-	ReadPromotions(ctx context.Context, id route.ID) (*history.State, error)
+	ReadPromotions(ctx context.Context, id route.ID) (*topicstate.State, error)
 	// SetRetirement stores a retirement in the catalog of the route's configured target.
 	SetRetirement(ctx context.Context, name, target string, retired route.Retirement) error
 	// CreateState lets the routes into a target start again after that cluster was replaced.

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -361,7 +361,7 @@ func (o *Opposite) RemoveReverse(ctx context.Context) error {
 func (o *Opposite) Reverse() route.ReverseState { return o.routes.Catalog.Reverse(o.id().Name) }
 
 // ReadReverse implements cutover.Opposite.
-func (o *Opposite) ReadReverse(ctx context.Context) (*history.State, error) {
+func (o *Opposite) ReadReverse(ctx context.Context) (*topicstate.State, error) {
 	return o.routes.Catalog.ReadPromotions(ctx, o.reverseID())
 }
 

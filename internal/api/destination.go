@@ -15,7 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/destination"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/route"
 )

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -39,7 +39,7 @@ func (d *directory) forbidden(ctx context.Context, f *config.Route, targets map[
 		return nil, fmt.Errorf("cannot read the promoted topics of route %s, because its forward direction is not running; "+
 			"correct that route, or add its clusters in the opposite order to runtime_routes.allow", name)
 	}
-	promoted, err := history.Promoted(ctx, forward.backend.Store, forward.initial.RouteName(), slices.Collect(maps.Values(targets)))
+	promoted, err := topicstate.Promoted(ctx, forward.backend.Store, forward.initial.RouteName(), slices.Collect(maps.Values(targets)))
 	if err != nil {
 		return nil, fmt.Errorf("route %s: %w", name, err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -106,7 +106,7 @@ func (e *routeEditor) SetRetirement(ctx context.Context, name, target string, re
 }
 
 // ReadPromotions implements controlplane.Routes.
-func (e *routeEditor) ReadPromotions(ctx context.Context, id route.ID) (*history.State, error) {
+func (e *routeEditor) ReadPromotions(ctx context.Context, id route.ID) (*topicstate.State, error) {
 	var stored []route.Spec
 	e.supervisor.inspect(func(d *definitions) { stored = slices.Clone(d.stored) })
 	i := slices.IndexFunc(stored, func(spec route.Spec) bool { return spec.ID() == id })
@@ -123,7 +123,7 @@ func (e *routeEditor) ReadPromotions(ctx context.Context, id route.ID) (*history
 		return nil, err
 	}
 	defer func() { _ = backend.Close() }() // nothing was written
-	return history.Read(ctx, backend.Store, cfg.RouteName())
+	return topicstate.Read(ctx, backend.Store, cfg.RouteName())
 }
 
 // changeOn changes the catalog of the routes into a target.

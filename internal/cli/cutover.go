@@ -16,8 +16,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"

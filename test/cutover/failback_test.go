@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"

@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -158,7 +158,7 @@ func differingKeys(measured *gaps.Measurement, name string, facts DecisionFacts)
 	record := measured.Promoted[name]
 	written := false // applications have written to the target
 	deleted := false // the target has deleted some of those records
-	for p, cut := range history.Partitions(map[string]*history.Promotion{name: record}) {
+	for p, cut := range topicstate.Partitions(map[string]*topicstate.Promotion{name: record}) {
 		if measured.Keys[p].Differing > 0 {
 			return "a comparison has found keys that differ"
 		}

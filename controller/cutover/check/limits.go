@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )

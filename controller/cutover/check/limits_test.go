@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -14,7 +14,7 @@ import (
 func TestEffectOfALimitOnThePromoteOfOneTopic(t *testing.T) {
 	t.Parallel()
 	observed := drained().Without(map[string]bool{"bills": true})
-	observed.Promotions = &history.State{}
+	observed.Promotions = &topicstate.State{}
 	user := status.ScramUserMissing.Of(status.ScopeResource, "shop", "")
 	missing := status.TopicMissing.Of(status.ScopeTopic, "typo", "")
 	otherWorker := status.WorkerUnresponsive.OfRoute("")

@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -35,8 +34,8 @@ func Boundaries(measured *gaps.Measurement) (found finding.Set) {
 
 // UnknownTails warns of the promoted partitions whose source could not be read. With onlyIfLagging, it omits those
 // whose last known log end offset was mirrored.
-func UnknownTails(promoted map[string]*history.Promotion, onlyIfLagging bool) (found finding.Set) {
-	for p, cut := range history.Partitions(promoted) {
+func UnknownTails(promoted map[string]*topicstate.Promotion, onlyIfLagging bool) (found finding.Set) {
+	for p, cut := range topicstate.Partitions(promoted) {
 		if cut.Missing() < 0 && (!onlyIfLagging || cut.SourceEnd() > cut.Source) {
 			found.AddPartition(finding.Warns.On(status.StrandedUnknown), p, fmt.Sprintf("from offset %d", cut.Source))
 		}
@@ -50,10 +49,10 @@ func IdenticalOffsets(measured *gaps.Measurement) (found finding.Set) {
 	if !measured.Filled {
 		return nil
 	}
-	for p := range history.Partitions(measured.Promoted) {
+	for p := range topicstate.Partitions(measured.Promoted) {
 		checkpoint := finalCheckpoint(measured, p)
 		shorter := checkpoint.TargetOffset < checkpoint.SourceOffset
-		if shifts := Shifts(&checkpoint, measured.Source.Of(p).Start, shorter); shifts != "" {
+		if shifts := boundary.Shifts(&checkpoint, measured.Source.Of(p).Start, shorter); shifts != "" {
 			found.AddPartition(finding.Warns.On(status.OffsetsDiffer), p, shifts)
 		}
 	}
@@ -66,7 +65,7 @@ func StoredOffsets(measured *gaps.Measurement) (found finding.Set) {
 	if !measured.Filled {
 		return nil
 	}
-	for p, cut := range history.Partitions(measured.Promoted) {
+	for p, cut := range topicstate.Partitions(measured.Promoted) {
 		if cut.Missing() != 0 { // only the source can prove the offsets of the copies after the checkpoint
 			valid := max(0, min(finalCheckpoint(measured, p).SourceOffset, cut.Source))
 			found.AddPartition(finding.Warns.On(status.StoredOffsetsAhead), p, fmt.Sprintf("offset %d", valid))
@@ -87,20 +86,7 @@ func finalCheckpoint(measured *gaps.Measurement, p route.Partition) offsets.Chec
 // shorten a log. start is the log start offset of the partition that is copied.
 func seedShifts(seed *offsets.Checkpoint, start route.Offset) string {
 	missing := seed.SourceOffset - seed.TargetOffset
-	return Shifts(seed, start, missing < 0 || missing > offsets.MaxMarkers)
-}
-
-// Shifts describes the records from the source offset start on that may have other offsets on the target, or returns
-// "". atEnd is true if the difference between the checkpoint's own offsets counts too.
-func Shifts(checkpoint *offsets.Checkpoint, start route.Offset, atEnd bool) string {
-	var details []string
-	if shifts := checkpoint.Shifted(start); len(shifts) > 0 {
-		details = append(details, route.DescribeShifts(shifts))
-	}
-	if atEnd {
-		details = append(details, fmt.Sprintf("offset %d becomes %d", checkpoint.SourceOffset, checkpoint.TargetOffset))
-	}
-	return strings.Join(details, "; ")
+	return boundary.Shifts(seed, start, missing < 0 || missing > offsets.MaxMarkers)
 }
 
 // SwitchBack warns of the partitions whose offsets would prevent a switch back to the source after a failback.
@@ -113,7 +99,7 @@ func SwitchBack(reversal *Reversal) (found finding.Set) {
 			continue
 		}
 		start := reversal.Target.Of(seed.Partition).Start
-		shifts := Shifts(&seed, start, seed.SourceOffset != seed.TargetOffset)
+		shifts := boundary.Shifts(&seed, start, seed.SourceOffset != seed.TargetOffset)
 		if reversal.Filled {
 			shifts = seedShifts(&seed, start)
 		}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -34,7 +34,7 @@ type RebuiltTopic struct {
 	// MayDelete is true if the plan states that the topic is rebuilt. No other topic is deleted, whatever the clusters hold.
 	MayDelete bool
 	// Saved is the definition that this plan or an earlier one has stored, or nil.
-	Saved *history.Definition
+	Saved *topicstate.Definition
 	// Gaps holds the known gaps, with the standby as their source.
 	Gaps []offsets.Gap
 }
@@ -202,7 +202,7 @@ func withoutEmptied(observed *observe.Observation) *observe.Observation {
 }
 
 // CopiedAgain reports whether the target has acknowledged the records that the source had at the start of the new copy.
-func CopiedAgain(name string, rebuild *history.Rebuild, workers *status.Status) bool {
+func CopiedAgain(name string, rebuild *topicstate.Rebuild, workers *status.Status) bool {
 	for n, end := range rebuild.Ends {
 		reported := observe.StatusOf(workers, route.Partition{Topic: name, Partition: int32(n)})
 		withoutLag := observe.Sending(reported) && reported.LagRecords == 0 // the source may have lost records since

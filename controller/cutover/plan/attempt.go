@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
 )
 
 // AttemptTimeout limits one attempt at a step.

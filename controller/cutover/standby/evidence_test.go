@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -22,7 +22,7 @@ func TestDifferenceIsKeptUntilTheSourceIsReadAgain(t *testing.T) {
 	}
 	observation := func(onSource int) *observe.Observation {
 		return &observe.Observation{
-			Topics: topics, Partitions: []route.Partition{{Topic: "orders"}}, Status: &status.Status{}, Promotions: &history.State{},
+			Topics: topics, Partitions: []route.Partition{{Topic: "orders"}}, Status: &status.Status{}, Promotions: &topicstate.State{},
 			Source: cluster(onSource), Target: cluster(1),
 		}
 	}

@@ -9,11 +9,11 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/promotioncopy"
 	"github.com/causeway-mirror/causeway/controller/reports"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/controller/topology"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -40,7 +40,7 @@ type cutoverEffects struct {
 
 // promoted implements controller.Deps.Promoted.
 func (e cutoverEffects) promoted(ctx context.Context, topics []string) (map[string]bool, error) {
-	promoted, err := history.Promoted(ctx, e.store, e.route, topics)
+	promoted, err := topicstate.Promoted(ctx, e.store, e.route, topics)
 	if err != nil {
 		return nil, err
 	}

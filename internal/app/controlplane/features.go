@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/keys"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
 	"github.com/causeway-mirror/causeway/controller/reports"

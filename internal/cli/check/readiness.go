@@ -8,11 +8,11 @@ import (
 	"time"
 
 	rules "github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -42,7 +42,7 @@ func (p *checker) compareClusters(ctx context.Context, source, target *clusterIn
 	observed := &observe.Observation{
 		Topics:         map[string]observe.Topic{},
 		Status:         &status.Status{},
-		Promotions:     &history.State{},
+		Promotions:     &topicstate.State{},
 		AddsPartitions: p.file.Topics.AddsPartitions(),
 	}
 	var topics []metasync.Topic

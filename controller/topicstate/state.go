@@ -1,11 +1,11 @@
-package history
+package topicstate
 
 import (
 	"cmp"
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/keys"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -23,7 +23,7 @@ type Topic struct {
 }
 
 // TopicOf describes a promoted topic.
-func TopicOf(record *history.Promotion) Topic {
+func TopicOf(record *topicstate.Promotion) Topic {
 	return Topic{Target: record.Target, Partitions: int32(len(record.Partitions))}
 }
 
@@ -50,7 +50,7 @@ type Observation struct {
 	StatusAt    time.Time                               // before the status was read
 	Checkpoints map[route.Partition]*offsets.Checkpoint // must not be changed; see offsets.View
 	Route       offsets.Route
-	Promotions  *history.State // from before the logs were read
+	Promotions  *topicstate.State // from before the logs were read
 	Gaps        map[string][]offsets.Gap
 	// Keys has the compacted partitions that are suspect, or whose keys differ.
 	Keys map[route.Partition]keys.Verdict
@@ -245,10 +245,10 @@ func (o *Observation) OpenTransactions() map[route.Partition]route.Offset {
 }
 
 // IfPromoted returns the records that would be stored if the topics were promoted now, without their plan.
-func (o *Observation) IfPromoted() map[string]*history.Promotion {
-	all := make(map[string]*history.Promotion, len(o.Topics))
+func (o *Observation) IfPromoted() map[string]*topicstate.Promotion {
+	all := make(map[string]*topicstate.Promotion, len(o.Topics))
 	for name, topic := range o.Topics {
-		all[name] = &history.Promotion{Target: topic.Target}
+		all[name] = &topicstate.Promotion{Target: topic.Target}
 	}
 	for _, p := range o.Partitions {
 		record := all[p.Topic]
@@ -260,8 +260,8 @@ func (o *Observation) IfPromoted() map[string]*history.Promotion {
 }
 
 // cutoverOffsets returns the cutover offsets that follow from the checkpoint of a partition.
-func (o *Observation) cutoverOffsets(p route.Partition) history.Offsets {
-	cut := history.Offsets{End: o.Reported(p).SourceEnd}
+func (o *Observation) cutoverOffsets(p route.Partition) topicstate.Offsets {
+	cut := topicstate.Offsets{End: o.Reported(p).SourceEnd}
 	if checkpoint, started := o.Started(p); started {
 		cut.Source = checkpoint.SourceOffset
 		cut.Target = checkpoint.TargetOffset

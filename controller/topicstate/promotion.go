@@ -1,4 +1,4 @@
-package history
+package topicstate
 
 import (
 	"iter"
@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )

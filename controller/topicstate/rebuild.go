@@ -1,4 +1,4 @@
-package history
+package topicstate
 
 import (
 	"github.com/causeway-mirror/causeway/internal/route"
