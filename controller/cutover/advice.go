@@ -23,6 +23,7 @@ type advice struct {
 	paused         bool // the direction that has the topics is paused
 	stranded       bool // the topics have stranded records that are not accepted
 	incomplete     bool // the target may lack the last records of a partition
+	rebuilt        bool // the plan rebuilds topics
 }
 
 // adviceFor returns Plan.Next.
@@ -46,6 +47,7 @@ func adviceFor(env *environment, data *planData) string {
 
 	renamed := false // the patterns then select other names in the opposite direction
 	rebuilt := data.RebuiltTopics()
+	next.rebuilt = len(rebuilt) > 0
 	var copies []string
 	for name, topic := range data.Topics {
 		copies = append(copies, regexp.QuoteMeta(topic.Target))
@@ -126,7 +128,11 @@ func (a *advice) afterUndo() string {
 	if a.paused {
 		return a.clients("Keep", a.source) + a.resumeRoute()
 	}
-	return a.clients("Keep", a.source) + " Cluster " + a.target + " is their standby again."
+	next := a.clients("Keep", a.source) + " Cluster " + a.target + " is their standby again."
+	if a.rebuilt {
+		next += " " + a.afterRebuild()
+	}
+	return next
 }
 
 func (a *advice) afterRetire() string {

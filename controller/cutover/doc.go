@@ -12,7 +12,7 @@
 //	switch.go     promote and failover for a route with gateways, whose clients keep running
 //	failback.go   mirroring promoted topics back; failback_rebuild.go decides which of them are rebuilt
 //	rebuild.go    copying mirrored topics again; rebuilder.go has the code that it shares with a failback
-//	undo.go       the end of a promotion that no application has used
+//	undo.go       the end of a promotion whose clients have stayed on the source
 //	retire.go     giving up the old source, also as a standby
 //
 // procedure.go defines a step. To add one, write it in the procedure's file, and list it in every variant. A promote

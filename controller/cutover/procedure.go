@@ -30,6 +30,9 @@ func procedureFor(options Options) *procedure {
 	case Rebuild:
 		return rebuild()
 	case Undo:
+		if options.MayRebuild() {
+			return undoAndDiscard()
+		}
 		return undo()
 	case Retire:
 		return retire()

@@ -18,6 +18,7 @@ func TestStepsOfTheProcedures(t *testing.T) {
 		failback():                    "prepare check delete offsets start!",
 		rebuild():                     "check delete offsets start",
 		undo():                        "offsets start!",
+		undoAndDiscard():              "offsets start! rebuild-delete rebuild-offsets rebuild-start",
 		retire():                      "retire!",
 		promoteWithSwitch():           "ready handoff drain stop! record! release! switch!",
 		promoteAndReverseWithSwitch(): "prepare ready handoff drain stop! record! release! switch! offsets start!",

@@ -29,7 +29,7 @@ import (
 func rebuild() *procedure {
 	const mayBeDeleted = "the topics may be deleted on {target}, and may not be mirrored until you run " +
 		"`causeway topics rebuild TOPIC --route ROUTE` again"
-	checks := []stepFunc{pure(check.Reachable), pure(check.Leaders), checkExclusiveTargets}
+	checks := []stepFunc{pure(check.Reachable), pure(check.Leaders), checkMirrored, checkExclusiveTargets}
 	return &procedure{
 		Steps: []step{
 			// Changes nothing.
@@ -84,15 +84,29 @@ func rebuild() *procedure {
 	}
 }
 
-// rebuilderOfCopies returns the rebuilder for the mirrored topics that are not delayed.
-func rebuilderOfCopies(env *environment, try *attempt) *rebuilder {
+// copiesToRebuild returns the observation of the topics that the plan rebuilds on the target, and that are not delayed.
+func copiesToRebuild(try *attempt) *observe.Observation {
 	observed := try.undelayed()
+	if try.data.RebuildsAll() {
+		return observed
+	}
+	rebuilt := try.data.RebuiltTopics()
+	others := map[string]bool{}
+	for name := range observed.Topics {
+		others[name] = !rebuilt[name]
+	}
+	return observed.Without(others)
+}
+
+// rebuilderOfCopies returns the rebuilder for copiesToRebuild.
+func rebuilderOfCopies(env *environment, try *attempt) *rebuilder {
+	observed := copiesToRebuild(try)
 	topics := map[string]check.RebuiltTopic{}
 	for name, topic := range observed.Topics {
 		topics[name] = check.RebuiltTopic{
 			OnStandby: topic.Target,
 			OnActive:  name,
-			MayDelete: true, // the plan rebuilds all its topics
+			MayDelete: true,
 			Saved:     cmp.Or(observed.Promotions.RebuildOf(name), &topicstate.Rebuild{}).Definition,
 			Gaps:      gaps.Flipped(observed.Gaps[name]),
 		}
@@ -106,21 +120,27 @@ func rebuilderOfCopies(env *environment, try *attempt) *rebuilder {
 	}
 }
 
-// checkExclusiveTargets checks that no application and no other route uses the target topics.
-func checkExclusiveTargets(ctx context.Context, env *environment, try *attempt) error {
-	observed := try.undelayed()
-	writers, err := otherWriters(ctx, env, observed)
-	if err != nil && !try.newTarget { // a new target cannot be asked until the direction is bound to it
-		try.found.Add(finding.Waits.On(status.RoutesUnknown), err.Error())
-	}
+// checkMirrored checks that the target is the standby of the topics.
+func checkMirrored(ctx context.Context, env *environment, try *attempt) error {
 	mirrored, err := env.observer.Topics(ctx)
 	if err != nil {
 		return err
 	}
-	try.add(check.ExclusiveTargets(observed, mirrored, writers))
+	try.add(check.Mirrored(try.undelayed(), mirrored))
 	if try.newTarget {
 		checkNewTarget(try, mirrored)
 	}
+	return nil
+}
+
+// checkExclusiveTargets checks that no application and no other route uses the target topics.
+func checkExclusiveTargets(ctx context.Context, env *environment, try *attempt) error {
+	observed := copiesToRebuild(try)
+	writers, err := otherWriters(ctx, env, observed)
+	if err != nil && !try.newTarget { // a new target cannot be asked until the direction is bound to it
+		try.found.Add(finding.Waits.On(status.RoutesUnknown), err.Error())
+	}
+	try.add(check.ExclusiveTargets(observed, writers))
 	if try.found.Has(status.RebuildImpossible) {
 		return nil
 	}
@@ -204,7 +224,12 @@ func previewRebuild(ctx context.Context, env *environment, try *attempt) error {
 			try.notes.AddPartition(finding.Refuses.On(status.SpillNotWritten).UnlessAccepted(), p, "")
 		}
 	}
+	previewCopies(ctx, env, try)
+	return nil
+}
 
+// previewCopies reports what the deletion of the topics on the target would lose.
+func previewCopies(ctx context.Context, env *environment, try *attempt) {
 	rebuilt := rebuilderOfCopies(env, try)
 	read := env.Topology.Others().ReadFromTarget
 	for _, name := range rebuilt.ToDelete() {
@@ -213,7 +238,6 @@ func previewRebuild(ctx context.Context, env *environment, try *attempt) error {
 		}
 	}
 	rebuilt.preview(ctx)
-	return nil
 }
 
 // seedFullCopy replaces the checkpoints and the gaps of the topics, unless a producer has written to the new target topics.

@@ -26,8 +26,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// rebuilder deletes topics on the standby and creates them again, during one attempt of a rebuild or a failback. It
-// deletes only the records that the active cluster has or has compacted, and those that the plan lists
+// rebuilder deletes topics on the standby and creates them again, during one attempt of a rebuild, an undo or a
+// failback. It deletes only the records that the active cluster has or has compacted, and those that the plan lists
 // (docs/adr/043-irreversible-changes.md).
 type rebuilder struct {
 	*check.Rebuild

@@ -91,9 +91,9 @@ func (p *Plan) Obstacles() (refusing, waiting []status.Code) {
 // Rebuilds reports whether the plan rebuilds any topic.
 func (p *Plan) Rebuilds() bool { return p.RebuildsAll() || len(p.RebuiltTopics()) > 0 }
 
-// Standby returns the cluster on which a rebuild or a failback deletes topics.
+// Standby returns the cluster on which a rebuild, an undo or a failback deletes topics.
 func (p *Plan) Standby() string {
-	if p.Kind == Rebuild {
+	if p.Kind == Rebuild || p.Kind == Undo {
 		return p.Target
 	}
 	return p.Source
@@ -108,7 +108,7 @@ type Report struct {
 	Changes []Difference `json:"changes,omitempty"`
 	// Clients lists the clients of the gateways, and what the cutover means for each.
 	Clients []clientswitch.Move `json:"clients,omitempty"`
-	// Decisions states what a failback or a rebuild does with each topic, sorted. It omits a topic that cannot be read yet.
+	// Decisions states what a plan that may rebuild does with each topic, sorted. It omits a topic that cannot be read yet.
 	Decisions []check.Decision `json:"decisions,omitempty"`
 	// UniqueRecords lists the records that a rebuild deletes although the active cluster has no copy of them, sorted. A
 	// plan that has started deletes no other such record.

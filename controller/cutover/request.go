@@ -26,7 +26,8 @@ const (
 	Failback Kind = "failback"
 	// Rebuild deletes the copies of mirrored topics on the target, and copies the topics again. It moves no client.
 	Rebuild Kind = "rebuild"
-	// Undo ends a promotion and resumes mirroring, if no application has written to the target.
+	// Undo ends a promotion and resumes mirroring. If it accepts topic_rebuilt, it rebuilds the topics to which applications
+	// have written on the target. Otherwise such a topic refuses it.
 	Undo Kind = "undo"
 	// Retire declares the move of promoted topics final, and accepts their known gaps. Their old source is then no longer
 	// watched, and they no longer make the route unhealthy. Topics that are mirrored back lose their standby.
@@ -56,7 +57,8 @@ func (o Options) RebuildsAll() bool { return o.Kind == Rebuild || o.Rebuild }
 
 // MayRebuild reports whether a plan with these options may delete topics.
 func (o Options) MayRebuild() bool {
-	return o.RebuildsAll() || o.Kind == Failback && slices.Contains(o.Accept, status.TopicRebuilt)
+	decides := o.Kind == Failback || o.Kind == Undo
+	return o.RebuildsAll() || decides && slices.Contains(o.Accept, status.TopicRebuilt)
 }
 
 // Request asks for a cutover.

@@ -79,7 +79,7 @@ func chooseForFailback(both directions, _ string, record *topicstate.Promotion) 
 	return wrongDirection
 }
 
-// chooseForRebuild leaves the refusal of a promoted topic to check.ExclusiveTargets.
+// chooseForRebuild leaves the refusal of a promoted topic to check.Mirrored.
 func chooseForRebuild(directions, string, *topicstate.Promotion) choice { return includeTopic }
 
 func chooseForForcedFailback(both directions, _ string, record *topicstate.Promotion) choice {

@@ -301,7 +301,7 @@ func (d *draft) cancelReplaced(ctx context.Context) error {
 }
 
 func (o Options) acceptsGaps() bool {
-	if o.Kind == Rebuild { // its codes concern the records of the target, and its plan lists those
+	if o.Kind == Rebuild || o.Kind == Undo { // their codes concern the records of the target, and the plan lists those
 		return false
 	}
 	return slices.ContainsFunc(gaps.Codes(), func(code status.Code) bool { return slices.Contains(o.Accept, code) })

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -22,8 +23,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// undo ends a promotion and resumes mirroring, if no application has written to the target. It does not move
-// the clients of gateways, so draft.selectGateways refuses it while gateways forward to the target.
+// undo ends a promotion and resumes mirroring, if no application has written to the target. It changes nothing on the
+// source. It does not move the clients of gateways, so draft.selectGateways refuses it while gateways forward to the target.
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe.
 func undo() *procedure {
@@ -36,7 +37,7 @@ func undo() *procedure {
 				Description: "Check that no application has written to {target}, and set the checkpoints",
 				IfStopped:   NothingChanged,
 				Observe:     observePromoted,
-				Checks:      []stepFunc{pure(check.Reachable), pure(check.Leaders), checkResumable, checkUnwritten},
+				Checks:      []stepFunc{pure(check.Reachable), pure(check.Leaders), measureCopies, checkResumable, checkCreatedTopics},
 				Do:          seedOwn,
 			},
 			// Deletes the promotions, and then assigns the topics. The next leader takes the partitions from the plan's
@@ -59,8 +60,43 @@ func undo() *procedure {
 	}
 }
 
-// checkResumable compares the logs, checks that the direction can continue, and sets the report.
-func checkResumable(ctx context.Context, env *environment, try *attempt) error {
+// undoAndDiscard is an undo that rebuilds the topics to which applications have written on the target. Their promotions end
+// first, so the target is their standby before anything is deleted. From then on, the plan is a rebuild, which
+// `causeway topics rebuild` can complete.
+func undoAndDiscard() *procedure {
+	discarding := undo()
+	first := &discarding.Steps[0]
+	first.Description = "Find the topics that applications have written on {target}, and set the checkpoints of the others"
+	first.Checks = append(first.Checks, checkDiscardable)
+	first.Preview = previewDiscard
+
+	for _, s := range rebuild().Steps[1:] { // the first step only checks
+		discarding.Steps = append(discarding.Steps, onlyForRebuilt(s))
+	}
+	return discarding
+}
+
+// onlyForRebuilt returns a step of a rebuild that the other topics of an undo skip.
+func onlyForRebuilt(inRebuild step) step {
+	return step{
+		Name:        "rebuild-" + inRebuild.Name,
+		Description: "Rebuilt topics: " + inRebuild.Description,
+		IfStopped:   "the promotion has ended; " + inRebuild.IfStopped,
+		Texts:       []status.Procedure{status.InRebuild},
+		Do: func(ctx context.Context, env *environment, try *attempt) error {
+			rebuilt := try.data.RebuiltTopics()
+			names := slices.DeleteFunc(try.Names(), func(name string) bool { return !rebuilt[name] })
+			if len(names) < len(try.Names()) {
+				postpone(try, names)
+				return nil
+			}
+			return inRebuild.run(ctx, env, try)
+		},
+	}
+}
+
+// measureCopies compares the logs, and sets the report and attempt.measured.
+func measureCopies(ctx context.Context, env *environment, try *attempt) error {
 	measured, err := env.finder.Measure(ctx, try.undelayed(), gaps.ForSeeding)
 	if err != nil {
 		return err
@@ -68,6 +104,21 @@ func checkResumable(ctx context.Context, env *environment, try *attempt) error {
 	try.data.setPartitions(measured.Promoted, measured.Observation)
 	try.add(check.Boundaries(measured))
 	try.measured = measured.Without(try.delayed())
+	return nil
+}
+
+// checkResumable checks that the direction can continue at the cutover offsets. If the plan may rebuild topics, its dry run
+// decides that for the others. A later write then ends the plan, because the operator has not seen that topic listed.
+func checkResumable(ctx context.Context, env *environment, try *attempt) error {
+	written, err := firstWrites(ctx, env, try)
+	if err != nil {
+		return err
+	}
+	if try.data.MayRebuild() && !try.started() {
+		try.data.setDecisions(check.DecideUndo(try.measured, written, try.data.Context()))
+	}
+	try.measured = try.measured.Without(try.data.RebuiltTopics())
+	try.add(check.Unwritten(try.measured, written))
 
 	others := env.Topology.Others()
 	if others.Unknown != nil {
@@ -76,27 +127,47 @@ func checkResumable(ctx context.Context, env *environment, try *attempt) error {
 	try.add(check.Resumable(try.measured, others.Writers))
 	for _, name := range try.measured.Names() {
 		// The next step would retry such an error without a limit.
-		if err := env.Selection.Permit(name, measured.Topics[name].Target); err != nil {
+		if err := env.Selection.Permit(name, try.measured.Topics[name].Target); err != nil {
 			try.found.AddTopic(finding.Fails.On(status.TopicNotAllowed), name, err.Error())
 		}
 	}
 	return nil
 }
 
-// checkUnwritten checks that no application has written to the target. Nothing would copy its records to the source.
-func checkUnwritten(ctx context.Context, env *environment, try *attempt) error {
+// firstWrites returns the offset of the first record that an application has written since the cutover, by target partition.
+func firstWrites(ctx context.Context, env *environment, try *attempt) (map[route.Partition]route.Offset, error) {
 	ranges := check.AfterCopies(try.measured)
 	first, err := logscan.FirstRecords(ctx, env.Target.Client, ranges)
+	written := map[route.Partition]route.Offset{}
 	for _, p := range slices.SortedFunc(maps.Keys(ranges), route.Partition.Compare) {
 		record, read := first[p]
 		if !read {
-			return fmt.Errorf("read partition %s on %s: %w", p, try.data.Target, cmp.Or[error](err, kerr.LeaderNotAvailable))
+			return nil, fmt.Errorf("read partition %s on %s: %w", p, try.data.Target, cmp.Or[error](err, kerr.LeaderNotAvailable))
 		}
 		if record.Found {
-			try.add(check.TargetWritten(p, record.Offset))
+			written[p] = record.Offset
 		}
 	}
-	return checkCreatedTopics(ctx, env, try)
+	return written, nil
+}
+
+// checkDiscardable is the step "check" of a rebuild.
+func checkDiscardable(ctx context.Context, env *environment, try *attempt) error {
+	if len(try.data.RebuiltTopics()) == 0 {
+		return nil
+	}
+	if err := checkExclusiveTargets(ctx, env, try); err != nil || try.blocked() {
+		return err
+	}
+	return awaitProducers(ctx, env, try)
+}
+
+func previewDiscard(ctx context.Context, env *environment, try *attempt) error {
+	if len(try.data.RebuiltTopics()) > 0 && !try.found.Has(status.RebuildImpossible) {
+		try.note(check.Decided(try.data.Decisions, true))
+		previewCopies(ctx, env, try)
+	}
+	return nil
 }
 
 // checkCreatedTopics blocks an undo that resumes discovery if a topic that matches the route's patterns has records only on
@@ -178,6 +249,11 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 		counts[p.Topic] = max(counts[p.Topic], p.Partition+1)
 		starts[p.source()] = p.SourceOffset
 	}
+	if err := endForRebuild(ctx, env, try); err != nil {
+		return err
+	}
+	rebuilt := try.data.RebuiltTopics()
+	maps.DeleteFunc(counts, func(name string, _ int32) bool { return rebuilt[name] })
 	if err := startMirroring(ctx, env.own, try, counts, nil); err != nil {
 		return err
 	}
@@ -200,5 +276,36 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 		return err
 	}
 	env.own.refreshVerdict(ctx, counts)
+	discardCommits(ctx, env, slices.Sorted(maps.Keys(counts)))
 	return nil
+}
+
+// endForRebuild replaces the promotions of the topics to rebuild with a rebuild that has stopped them.
+func endForRebuild(ctx context.Context, env *environment, try *attempt) error {
+	rebuilt := try.data.RebuiltTopics()
+	change := topicstate.Change{Promoted: map[string]*topicstate.Promotion{}, Rebuilds: map[string]*topicstate.Rebuild{}}
+	for name, topic := range try.topics() {
+		if rebuilt[name] {
+			change.Promoted[name] = nil
+			change.Rebuilds[name] = &topicstate.Rebuild{Target: topic.Target, Stopped: true}
+		}
+	}
+	return env.promotions.Put(ctx, change)
+}
+
+// discardCommits replaces the offsets that the consumers of a drill have committed on the target. Group sync never moves such
+// an offset back by itself, so the group would skip records after the next failover. The status names a group that remains.
+func discardCommits(ctx context.Context, env *environment, topics []string) {
+	synced := env.lastSync()
+	if synced == nil {
+		return
+	}
+	committedOnTarget := func(row groupsync.Partition) bool {
+		return row.Problem == groupsync.TargetOffsetWins && slices.Contains(topics, row.Topic)
+	}
+	for i := range synced.Groups {
+		if group := &synced.Groups[i]; slices.ContainsFunc(group.Partitions, committedOnTarget) {
+			_, _ = env.Groups.SyncNow(ctx, groupsync.Request{Force: group.Group, Topics: topics})
+		}
+	}
 }

@@ -102,7 +102,9 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 		set.StringVar(&command.exportFile, "export-stranded", "",
 			"first write the records that only the standby has to `FILE`, as JSON lines")
 	case cutover.Undo:
-		cmd.Short = "End a promotion and resume mirroring, if no application has written to the target"
+		cmd.Short = "End a promotion whose clients have stayed on the source, and resume mirroring"
+		set.StringVar(&command.exportFile, "export-stranded", "",
+			"first write the records that only the target has to `FILE`, as JSON lines")
 	case cutover.Retire:
 		cmd.Short = "Give up the cluster that topics have left, also as their standby, and accept their known gaps"
 	}
@@ -490,9 +492,12 @@ func (c *cutoverCommand) acceptsExported(code status.Code) bool {
 func (c *cutoverCommand) withoutExport(routeName string, plan *cutover.Plan) string {
 	line := "failback"
 	scope := cmdline.Scope{Route: routeName, Patterns: c.request.Topics}
-	if c.request.Kind == cutover.Rebuild {
+	switch {
+	case c.request.Kind == cutover.Rebuild:
 		line = "topics rebuild " + strings.Join(plan.Topics, " ")
-	} else if c.request.Rebuild {
+	case c.request.Kind == cutover.Undo:
+		line = "cutovers undo"
+	case c.request.Rebuild:
 		line += " --rebuild"
 	}
 
@@ -567,10 +572,11 @@ func (c *cutoverCommand) acceptExported(ctx context.Context, mirror *client.Clie
 }
 
 // exportStranded exports the gaps that the source of a plan has in its topics, and returns them. It does nothing without
-// --export-stranded. It also writes no file if the plan is refused before the source is read, because an empty file would
+// --export-stranded. It also writes no file if the plan is refused before the records are read, because an empty file would
 // claim that no record is stranded. For a rebuilt topic, it exports the unique records instead of the gaps.
 func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Client, plan *cutover.Plan) ([]routed[gaps.Gap], error) {
 	unread := hasFinding(plan.Blockers, status.SourceUnreachable, status.SourceReplaced)
+	unread = unread || plan.Kind == cutover.Undo && len(plan.Blockers) > 0 && !plan.Rebuilds()
 	if c.exportFile == "" || len(plan.Topics) == 0 || unread {
 		return nil, nil
 	}
@@ -598,7 +604,7 @@ func strandedGaps(ctx context.Context, mirror *client.Client, plan *cutover.Plan
 	rebuilt := plan.RebuiltTopics()
 	continuing := slices.DeleteFunc(slices.Clone(plan.Topics), func(name string) bool { return rebuilt[name] })
 	undecided := plan.RebuildsAll() && len(plan.Decisions) < len(plan.Topics)
-	if undecided || len(continuing) == 0 {
+	if undecided || len(continuing) == 0 || plan.Kind == cutover.Undo { // an undo mirrors those records
 		return nil, nil
 	}
 

@@ -190,8 +190,15 @@ causeway cutovers list:
 causeway cutovers retire:
   examples: causeway cutovers retire --topics orders
 causeway cutovers undo:
-  text: If applications have written to the target, or gateways forward to it, use `causeway failback` instead.
-  examples: causeway cutovers undo --topics orders
+  text: |
+    The command ends a drill or a false alarm. It changes nothing on the source, where the applications may keep running.
+    If they have moved to the target, or gateways forward to it, use `causeway failback` instead.
+
+    Records that applications have written to the target refuse the command. With `--accept topic_rebuilt`, it deletes those
+    topics on the target, and copies them again. Records that exist only there block it until you export or accept them.
+  examples: |
+    causeway cutovers undo --topics orders
+    causeway cutovers undo --export-stranded drill.jsonl --accept topic_rebuilt
 causeway failback:
   text: |
     The command waits until the producers on the old source have stopped, and gives up after `--timeout`.

@@ -10,6 +10,9 @@
 # In a remedy, ROUTE stands for the name of the route. A command that changes something must have it, because a
 # deployment may have several routes. A promote or a failover also has `--to SOURCE` or `--to TARGET`.
 #
+# After a cutover, applications may use either cluster. A remedy therefore deletes a topic only on the cluster that the
+# operator's own command gives up. For the other way, it names `failback` or `cutovers undo` without --accept.
+#
 # In `cases`, {to_source} and {to_target} stand for the refused command with that destination, and {file} stands for the
 # value of --export-stranded.
 
@@ -244,8 +247,10 @@
   severity: error
   summary: producers have written to the old source since the cutover
   remedy: >-
-    These records are not mirrored. If producers still write to the old source, move them to the other cluster. Save the
-    records with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`.
+    These records are not mirrored. If the applications have moved, move these producers too, save their records with
+    `causeway gaps export FILE --route ROUTE`, and run `causeway gaps accept --route ROUTE`; `causeway failback --route ROUTE`
+    then keeps the records of the new cluster. If the applications have stayed, as in a drill, and the topics are not failed
+    back, run `causeway cutovers undo --topics TOPIC --route ROUTE`, which keeps the records of the old source.
   details: >-
     Revoke the producers' Write ACL on the old source. After a failback or an undo, the condition applies to the
     standby.
@@ -259,7 +264,7 @@
   remedy: >-
     The target now has the only copy of new records. To copy them to the old source, run
     `causeway failback --route ROUTE` while that cluster is reachable. If the clients have not moved, run
-    `causeway cutovers undo --route ROUTE`. If the move is final, run `causeway cutovers retire --route ROUTE`.
+    `causeway cutovers undo --route ROUTE`, which keeps the records of the source. If the move is final, run `causeway cutovers retire --route ROUTE`.
   state: promoted
   failover: not ready
   explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
@@ -275,6 +280,15 @@
   in:
     cutover:
       summary: "{source} has records that {target} lacks"
+    failback:
+      remedy: >-
+        Save them with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`. If the
+        applications have stayed on {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE` in place of the
+        failback, which keeps the records of {source}.
+    undo:
+      summary: the undo deletes records that only {standby} has
+      remedy: >-
+        Save them first with `causeway cutovers undo --export-stranded FILE --accept topic_rebuilt --route ROUTE`.
     rebuild:
       summary: the rebuild deletes records that a cutover has left only on {standby}
       remedy: >-
@@ -283,7 +297,8 @@
     deleted: >-
       The rebuild deletes them. Save them first with
       `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such records
-      appear after an export, stop the producers on {standby}, and export to a new file.
+      appear after an export, stop the producers on {standby}, and export to a new file. If the applications have stayed
+      on {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE` instead, which keeps the records of {source}.
     exported: The command saves them to {file} first.
 - code: known_gaps
   severity: info
@@ -1611,6 +1626,12 @@
   summary: producers still write to {source}
   remedy: >-
     Stop the producers of these partitions.
+  in:
+    failback:
+      remedy: >-
+        If the applications have moved, stop these producers; the failback keeps the records of {target}. If the applications
+        have stayed on {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE` instead, which keeps the records of
+        {source}.
 - code: lagging
   severity: warning
   summary: partitions are lagging
@@ -1666,8 +1687,8 @@
         Copy them in full with `causeway failback --rebuild --topics TOPIC --route ROUTE`.
     undo:
       remedy: >-
-        Run `causeway failback --rebuild --topics TOPIC --route ROUTE` or
-        `causeway cutovers retire --topics TOPIC --route ROUTE` for them.
+        To keep the records of {source}, run `causeway cutovers undo --export-stranded FILE --accept topic_rebuilt --route ROUTE`,
+        which deletes these topics on {target}. To keep those of {target}, run `causeway failback --topics TOPIC --route ROUTE`.
 - code: log_truncated
   severity: error
   summary: logs end before their recorded offsets
@@ -1697,8 +1718,8 @@
   severity: error
   summary: topics are active on {target}, and are not mirrored to {source}
   remedy: >-
-    Run `causeway failback --topics TOPIC --route ROUTE`, and repeat the command. If no application has written to
-    {target}, `causeway cutovers undo --topics TOPIC --route ROUTE` moves them back instead.
+    Run `causeway failback --topics TOPIC --route ROUTE`, and repeat the command. If the applications have stayed on
+    {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE` instead.
   details: >-
     If a promote also selects topics that can move, accepting this code moves only those.
   cases:
@@ -1796,7 +1817,9 @@
   remedy: >-
     Resolve the cause, or name only the other topics.
   cases:
-    promoted: To copy them to {source} in full, run `causeway failback --rebuild --topics TOPIC --route ROUTE`.
+    promoted: >-
+      If the applications have stayed on {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE`, which keeps the
+      records of {source}. If they have moved, run `causeway failback --topics TOPIC --route ROUTE`, which keeps those of {target}.
     source_missing: >-
       If a topic was deleted on purpose, run `causeway topics remove TOPIC --route ROUTE`, which keeps its copy on
       {standby}. Otherwise name only the other topics.
@@ -1924,10 +1947,13 @@
     Run `causeway backup` now. If the message names an ACL, grant it. The leader retries every ten minutes.
 - code: target_written
   severity: error
-  summary: applications have written to {target}, so the promotion cannot be undone
+  summary: applications have written to {target} since the cutover
   remedy: >-
-    Run `causeway failback --route ROUTE`, which keeps those records, and then
-    `causeway promote --reverse --to SOURCE --route ROUTE`.
+    If the applications have stayed on {source}, as in a drill, run
+    `causeway cutovers undo --export-stranded FILE --accept topic_rebuilt --route ROUTE`. That keeps the records of {source},
+    saves those that only {target} has to the file, and deletes these topics on {target} to copy them again. If the applications
+    have moved, run `causeway failback --route ROUTE`. That keeps the records of {target}, and does not mirror those that only
+    {source} has.
 - code: cutover_offsets_inexact
   severity: error
   summary: the logs no longer show where the mirrored records end, so some records may be copied a second time
@@ -1953,7 +1979,10 @@
   severity: warning
   summary: topics are deleted on {standby} with their committed offsets, and are copied from {active} in full
   remedy: >-
-    Run `causeway failback --export-stranded FILE --accept stranded_records,topic_rebuilt --route ROUTE`.
+    If the applications have moved to {active}, run
+    `causeway failback --export-stranded FILE --accept stranded_records,topic_rebuilt --route ROUTE`. That keeps the records of
+    {active}, and saves those that only {standby} has to the file. If the applications have stayed on {standby}, run
+    `causeway cutovers undo --route ROUTE` instead, which keeps the records of {standby}.
   details: >-
     The topics return with their own partitions, replication factor and configs. The plan has the reason for each topic.
     If you accept the codes of its reasons, the topic continues at its cutover offsets instead. That is not possible if
@@ -1976,6 +2005,10 @@
         Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such
         records appear after an export, stop the producers on {standby}, and export to a new file. If {active} is
         deleting the copies, raise its retention for the time of the rebuild.
+    undo:
+      remedy: >-
+        Save them first with `causeway cutovers undo --export-stranded FILE --accept topic_rebuilt --route ROUTE`. If such
+        records appear after an export, stop the producers on {standby}, and export to a new file.
   cases:
     exported: The command saves them to {file} first.
 - code: comparing_records

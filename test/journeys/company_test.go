@@ -82,6 +82,23 @@ func (c *company) startSite(letter, ip string) *site {
 	return s
 }
 
+// writeRecords writes to partition 0.
+func (s *site) writeRecords(topic string, count int) {
+	s.Reconnect() // the topic may have been recreated
+	for range count {
+		s.Produce(topic, "written on "+s.name)
+	}
+}
+
+// readRecords commits the log end offsets for a group, and returns the number of records in the topic.
+func (s *site) readRecords(topic, group string) string {
+	s.Reconnect()
+	for partition, end := range s.EndOffsets(topic) {
+		s.Commit(group, topic, int32(partition), end)
+	}
+	return fmt.Sprint(len(s.Records(topic)), " records")
+}
+
 func (c *company) siteNamed(name string) *site {
 	require.Contains(c.t, []string{c.a.name, c.b.name}, name)
 	if name == c.a.name {
@@ -145,6 +162,8 @@ func (c *company) perform(words []string) (output string) {
 	switch {
 	case words[len(words)-1] == "&":
 		return c.startJob(words[:len(words)-1])
+	case strings.HasSuffix(strings.Join(words, " "), " | tail -1"):
+		return lastLine(c.perform(words[:len(words)-3]))
 	case words[0] == "causeway":
 		return c.runCommand(words[1:])
 	case is("kill", 1):
@@ -153,6 +172,8 @@ func (c *company) perform(words []string) (output string) {
 		return fmt.Sprint("exit code ", job.Wait())
 	case is("kill", 2) && words[1] == "-9":
 		c.job(words[2]).Kill()
+	case is("kill", 2) && words[1] == "-HUP":
+		c.job(words[2]).Hangup()
 	case is("curl", 3) && words[1] == "-d":
 		return c.post(words[3], words[2])
 	case is("write", 2):
@@ -174,10 +195,27 @@ func (c *company) perform(words []string) (output string) {
 		return c.application(words[1]).produce(c.number(words[2]))
 	case is("stop-app", 1):
 		return c.application(words[1]).stop()
+	case is("write-records", 3):
+		c.siteNamed(words[1]).writeRecords(words[2], c.number(words[3]))
+	case is("read-records", 3):
+		return c.siteNamed(words[1]).readRecords(words[2], words[3])
+	case is("delete-topic", 2):
+		_, err := c.siteNamed(words[1]).Admin.DeleteTopic(c.t.Context(), words[2])
+		require.NoError(c.t, err)
 	default:
 		c.t.Fatalf("%q is not a step with its arguments; see doc.go", words)
 	}
 	return "ok"
+}
+
+// lastLine shortens the output of a command to its exit code and its last line. A failure stays complete.
+func lastLine(output string) string {
+	const success = "exit code 0\n"
+	if !strings.HasPrefix(output, success) {
+		return output
+	}
+	output = strings.TrimSpace(output)
+	return success + output[strings.LastIndex(output, "\n")+1:]
 }
 
 func (c *company) number(text string) int {

@@ -16,8 +16,9 @@
 // # Steps
 //
 //	causeway ARGUMENT...                runs a command to its end
+//	causeway ARGUMENT... | tail -1      prints only the last line, unless the command fails
 //	[NAME=VALUE] PROGRAM ARGUMENT... &  starts causeway, causeway-controller or causeway-worker as the job %1, %2, ...
-//	kill [-9] %JOB                      sends SIGTERM or SIGKILL
+//	kill [-9|-HUP] %JOB                 sends SIGTERM, SIGKILL or SIGHUP
 //	curl -d BODY URL                    sends a POST request
 //	write FILE TEXT                     creates a file in the journey's directory
 //	sleep DURATION                      lets time pass
@@ -27,6 +28,9 @@
 //	start-app GROUP TOPIC BOOTSTRAP     starts an application, which produces to the topic and consumes it in the group
 //	produce GROUP COUNT                 lets that application produce COUNT records
 //	stop-app GROUP                      stops it; a later start-app continues to count what it has read
+//	write-records CLUSTER TOPIC COUNT   writes to partition 0, without an application
+//	read-records CLUSTER TOPIC GROUP    counts the records of a topic, and commits its end for the group
+//	delete-topic CLUSTER TOPIC          deletes a topic
 //
 // Single quotes keep the spaces of an argument. A command that fails does not fail its step; the output has its exit code.
 // Commands that are joined with && run without a pause between them. That is how to restart the only process without a page:

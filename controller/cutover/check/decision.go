@@ -26,7 +26,7 @@ const (
 	Copied    Action = "copy"     // the topic was created on the active cluster, and is copied for the first time
 )
 
-// Decision states what a failback or a rebuild does with a topic, and why.
+// Decision states what a failback, an undo or a rebuild does with a topic, and why.
 type Decision struct {
 	Topic  string `json:"topic"`
 	Action Action `json:"action"`

@@ -147,11 +147,8 @@ func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member, rule find
 	return found
 }
 
-// ExclusiveTargets checks that each target topic is the copy of one mirrored source topic, and of nothing else.
-// mirrored holds all topics of the direction. writers names another route that writes a target topic, by that topic.
-func ExclusiveTargets(
-	observed *observe.Observation, mirrored map[string]observe.Topic, writers map[string]string,
-) (found finding.Set) {
+// Mirrored checks that each target topic is the copy of a mirrored source topic. mirrored holds all topics of the direction.
+func Mirrored(observed *observe.Observation, mirrored map[string]observe.Topic) (found finding.Set) {
 	impossible := finding.Fails.On(status.RebuildImpossible)
 	active := map[string]bool{} // the target topics that applications use
 	for _, record := range observed.Promotions.Promoted {
@@ -159,15 +156,25 @@ func ExclusiveTargets(
 	}
 
 	for _, name := range observed.Names() {
-		first := route.Partition{Topic: name}
 		switch target := observed.Topics[name].Target; {
 		case observed.Promotions.Promoted[name] != nil || active[target]:
 			promoted := impossible
 			promoted.Case = status.CasePromoted
-			found.AddTopic(promoted, name, "it was promoted, so applications use it on {target}")
+			found.AddTopic(promoted, name, "it was promoted, so applications may use it on {target}")
 		case target == "" || mirrored[name].Target != target:
 			found.AddTopic(impossible, name, "it is not mirrored, or its target topic is unknown")
-		case observed.Source.Missing(first):
+		}
+	}
+	return found
+}
+
+// ExclusiveTargets checks that each target topic is the copy of an existing source topic, and of nothing else. writers names
+// another route that writes a target topic, by that topic.
+func ExclusiveTargets(observed *observe.Observation, writers map[string]string) (found finding.Set) {
+	impossible := finding.Fails.On(status.RebuildImpossible)
+	for _, name := range observed.Names() {
+		switch target := observed.Topics[name].Target; {
+		case observed.Source.Missing(route.Partition{Topic: name}):
 			missing := impossible
 			missing.Case = status.CaseSourceMissing
 			found.AddTopic(missing, name, "it does not exist on {active}, so {standby} has the only copy")

@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -62,10 +63,41 @@ func AfterCopies(measured *gaps.Measurement) map[route.Partition]logscan.Range {
 	return ranges
 }
 
-// TargetWritten reports the first record after the copies in a target partition.
-func TargetWritten(p route.Partition, first route.Offset) (found finding.Set) {
-	found.AddPartition(finding.Fails.On(status.TargetWritten), p, fmt.Sprintf("from offset %d", first))
+// Unwritten checks that no application has written to the target, because nothing would copy its records to the source.
+// written holds the first offset after the copies that has a record, by target partition.
+func Unwritten(measured *gaps.Measurement, written map[route.Partition]route.Offset) (found finding.Set) {
+	for _, name := range measured.Names() {
+		for _, to := range measured.Target.Partitions(measured.Topics[name].Target) {
+			if first, isWritten := written[to]; isWritten {
+				p := route.Partition{Topic: name, Partition: to.Partition}
+				found.AddPartition(finding.Fails.On(status.TargetWritten), p, fmt.Sprintf("from offset %d", first))
+			}
+		}
+	}
 	return found
+}
+
+// DecideUndo decides which topics an undo rebuilds on the target. written is as for Unwritten.
+func DecideUndo(
+	measured *gaps.Measurement, written map[route.Partition]route.Offset, texts finding.Context,
+) (decisions []Decision) {
+	writtenTopics := map[string]bool{}
+	for to := range written {
+		writtenTopics[to.Topic] = true
+	}
+
+	for _, name := range measured.Names() {
+		decision := Decision{Topic: name, Action: Continues, Reason: "no application has written to it on {target}"}
+		switch {
+		case writtenTopics[measured.Topics[name].Target]:
+			decision = mustRebuild(name, status.TargetWritten, "applications have written to it on {target}")
+		case measured.Promoted[name] != nil && measured.SourceRecreated(name):
+			decision = sourceRecreated(name)
+		}
+		decision.Reason = texts.Fill(decision.Reason, cmdline.Scope{})
+		decisions = append(decisions, decision)
+	}
+	return decisions
 }
 
 // CreatedOnTarget blocks an undo for each of the topics that were created on the target, unless it is empty.

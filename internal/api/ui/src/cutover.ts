@@ -9,7 +9,7 @@ export type Client = Schemas["GatewayClient"];
 export type Promotion = Schemas["Promotion"];
 export type Gap = Schemas["Gap"];
 export type Readiness = Schemas["FailoverReadiness"];
-export type Options = Pick<CutoverRequest, "kind" | "to" | "reverse" | "rebuild">;
+export type Options = Pick<CutoverRequest, "kind" | "to" | "reverse" | "rebuild" | "accept">;
 
 /** Makes the browser save the parts as one file. */
 export function save(name: string, parts: string[]): void {

@@ -49,7 +49,12 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
   undo: {
     options: { kind: "undo" },
     verb: "Undo",
-    effect: `Resumes mirroring from ${source} to ${target}, if no application has written to ${target}. Gateways move their clients back.`,
+    effect: `Resumes mirroring from ${source} to ${target}, if no application has written to ${target}. Clients stay where they are.`,
+  },
+  "undo-rebuild": {
+    options: { kind: "undo", accept: ["topic_rebuilt"] },
+    verb: "Undo and rebuild",
+    effect: `Resumes mirroring from ${source} to ${target}. Deletes the topics that applications have written on ${target}, and copies them again. The plan lists the records that only ${target} has; the CLI can export them.`,
   },
   retire: {
     options: { kind: "retire" },
@@ -189,7 +194,7 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
     choose(name);
     const form = new FormData(event.target as HTMLFormElement);
     const pattern = String(form.get("topics")).trim();
-    send({ ...action.options, topics: pattern ? [pattern] : [], timeout_seconds: Number(form.get("timeout")), accept: [] }, true);
+    send({ ...action.options, topics: pattern ? [pattern] : [], timeout_seconds: Number(form.get("timeout")), accept: action.options.accept ?? [] }, true);
   };
   // A warning is acceptable if the cutover would wait for it.
   const findings = [...(shown?.plan.blockers ?? []), ...(shown?.plan.warnings ?? [])];

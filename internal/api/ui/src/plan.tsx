@@ -124,7 +124,7 @@ export function PlanOffsets({ of: p }: { of: Plan }): JSX.Element {
   return (
     <>
       <Table title="Cutover offsets" head={[`On ${p.source}`, `Offset on ${p.source}`, `On ${p.target}`, `Offset on ${p.target}`, promotes(p) ? "Missing" : "Not mirrored"]} rows={partitions} />
-      <Table title={`Records that only ${p.kind === "rebuild" ? p.target : p.source} has`} head={["Partition", "First offset", "Last offset", "Records", "Code"]} rows={unique} />
+      <Table title={`Records that only ${p.kind === "rebuild" || p.kind === "undo" ? p.target : p.source} has`} head={["Partition", "First offset", "Last offset", "Records", "Code"]} rows={unique} />
       <Table title="Consumer groups" head={["Group", "Partition", `Offset on ${p.source}`, `Resumes on ${p.target} at`, "Skips", "Repeats", "State"]} rows={groups} />
     </>
   );
