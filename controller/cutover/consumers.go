@@ -46,7 +46,7 @@ func (w *consumerWatcher) refresh(ctx context.Context) {
 	var copies []groupsync.Copy
 	for name, topic := range own.mirrored {
 		afterCutover := own.Returned[name] != nil
-		if own.Promoted[name] == nil && (afterCutover || w.env.Groups != nil) {
+		if own.Promoted[name] == nil && (afterCutover || w.env.syncsGroups()) {
 			copies = append(copies, groupsync.Copy{Active: name, Standby: topic.Target, AfterCutover: afterCutover})
 		}
 	}

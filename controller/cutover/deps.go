@@ -123,6 +123,7 @@ type Store interface {
 
 // GroupSyncer is the route's group sync. *groupsync.Syncer implements it and documents the methods.
 type GroupSyncer interface {
+	Enabled() bool
 	Status() (*groupsync.Status, error)
 	SyncNow(ctx context.Context, req groupsync.Request) (*groupsync.Status, error)
 	Restart()
@@ -206,8 +207,7 @@ type Others struct {
 	Unknown error
 }
 
-// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs, Inventory, Keys and Companion
-// may be nil.
+// Deps are the dependencies of a Manager. Groups, Configs, Inventory, Keys and Companion may be nil.
 type Deps struct {
 	Log            hclog.Logger
 	Registerer     prometheus.Registerer

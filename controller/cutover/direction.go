@@ -333,7 +333,7 @@ func (d *localDirection) refreshVerdict(ctx context.Context, resumed map[string]
 	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
 	defer cancel()
 	_ = d.mirror.Discover(ctx)
-	if d.env.Groups != nil {
+	if d.env.syncsGroups() {
 		_, _ = d.env.Groups.SyncNow(ctx, groupsync.Request{})
 	}
 	if d.env.Inventory != nil {

@@ -106,9 +106,12 @@ func (e *environment) directions() directions {
 	return both
 }
 
+// syncsGroups reports whether group sync is on. A reload can change that.
+func (e *environment) syncsGroups() bool { return e.Groups != nil && e.Groups.Enabled() }
+
 // syncGroups runs a round of group sync. It returns nil if group sync is off.
 func (e *environment) syncGroups(ctx context.Context, withSource bool) (synced *groupsync.Status, err error) {
-	if e.Groups != nil {
+	if e.syncsGroups() {
 		synced, err = e.Groups.SyncNow(ctx, groupsync.Request{WithoutSource: !withSource})
 	}
 	return synced, err
@@ -116,7 +119,7 @@ func (e *environment) syncGroups(ctx context.Context, withSource bool) (synced *
 
 // lastSync returns the result of the latest round of group sync, or nil.
 func (e *environment) lastSync() (synced *groupsync.Status) {
-	if e.Groups != nil {
+	if e.syncsGroups() {
 		synced, _ = e.Groups.Status() // it fails only outside the term
 	}
 	return synced

@@ -272,7 +272,7 @@ func stopTopics(ctx context.Context, env *environment, try *attempt) error {
 			return err
 		}
 	}
-	if env.Groups != nil && !try.data.knowsGroups() { // a long round would continue to commit offsets in the promoted topics
+	if env.syncsGroups() && !try.data.knowsGroups() { // a long round would continue to commit offsets in the promoted topics
 		env.Groups.Restart()
 	}
 	if err := endDiscoveryAfterLast(ctx, env); err != nil {

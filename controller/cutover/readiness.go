@@ -80,7 +80,7 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 	}
 	env.comparer.Record(env.observer.WithFillers(ctx, observed))
 	var synced *groupsync.Status
-	if env.Groups != nil {
+	if env.syncsGroups() {
 		if synced, err = env.Groups.Status(); err != nil {
 			return Readiness{}, err
 		}

@@ -60,6 +60,7 @@ func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why
 func (f *Finder) store(ctx context.Context, measured *Measurement, tails map[string][]offsets.Gap, why Purpose) error {
 	return f.Promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
 		changed := map[string]*topicstate.Promotion{}
+		var current []string
 		for name, record := range measured.Promoted {
 			now := state.Promoted[name]
 			// After a failback or an undo, the source's records are no longer stranded, so an older measurement is invalid.
@@ -67,13 +68,37 @@ func (f *Finder) store(ctx context.Context, measured *Measurement, tails map[str
 				delete(tails, name)
 				continue
 			}
+			current = append(current, name)
 			superseded := why == ForGrowth && now != measured.Promotions.Promoted[name]
 			if !superseded && !reflect.DeepEqual(now, record) {
 				changed[name] = record
 			}
 		}
 		// The gaps are stored first, so that a record never has an offset whose gap is missing.
-		return topicstate.Change{Promoted: changed}, f.Table.Add(ctx, tails)
+		if err := f.Table.Add(ctx, tails); err != nil {
+			return topicstate.Change{}, err
+		}
+		return topicstate.Change{Promoted: changed}, f.removeUnknownTails(ctx, measured, current)
+	})
+}
+
+// removeUnknownTails removes the gaps without an end that a retirement has stored for partitions that are now measured.
+// After a failback, such a gap would cover every later record of the source.
+func (f *Finder) removeUnknownTails(ctx context.Context, measured *Measurement, topics []string) error {
+	isMeasured := func(name string) func(offsets.Gap) bool {
+		record := measured.Promoted[name]
+		return func(g offsets.Gap) bool {
+			unknownTail := g.To == route.NoOffset && !g.OnTarget && !g.TopicID.Differs(record.SourceID)
+			return unknownTail && int(g.Partition) < len(record.Partitions) && record.Partitions[g.Partition].Measured
+		}
+	}
+	known := f.Table.Known()
+	topics = slices.DeleteFunc(topics, func(name string) bool { return !slices.ContainsFunc(known[name], isMeasured(name)) })
+	if len(topics) == 0 {
+		return nil
+	}
+	return f.Table.Change(ctx, topics, func(name string, known []offsets.Gap) []offsets.Gap {
+		return slices.DeleteFunc(known, isMeasured(name))
 	})
 }
 

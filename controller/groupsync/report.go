@@ -169,7 +169,7 @@ func (r *round) checkPatterns() {
 		}
 	}
 	slices.Sort(names)
-	problems := r.cfg.Groups.Check(names)
+	problems := r.selection.Check(names)
 	for _, problem := range problems {
 		if !slices.ContainsFunc(r.term.unmatched, func(known selection.Problem) bool { return known.Entry == problem.Entry }) {
 			r.deps.Events.Emit(events.Event{

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -119,8 +120,9 @@ func (s *side) log(p route.Partition) (wire.LogOffsets, bool) {
 type round struct {
 	*Syncer
 
-	req   Request
-	start time.Time
+	selection *selection.Groups
+	req       Request
+	start     time.Time
 
 	copied            map[string]Topic // all mirrored topics
 	names             []string         // the groups of this round, sorted
@@ -259,17 +261,17 @@ func both(a, b func()) {
 // coordinator, so the groups of earlier rounds and those on the target are included. The target may have only the sync
 // records of a group.
 func (r *round) candidates() []string {
-	names := slices.AppendSeq(r.cfg.Groups.Names(), maps.Keys(r.term.groups))
+	names := slices.AppendSeq(r.selection.Names(), maps.Keys(r.term.groups))
 	for _, listing := range []groups.Listing{r.source.listing, r.target.listing} {
 		for name, listed := range listing.Groups {
-			if r.term.groups[name] == nil && listed.Consumes() && r.cfg.Groups.Selects(name) {
+			if r.term.groups[name] == nil && listed.Consumes() && r.selection.Selects(name) {
 				names = append(names, name)
 			}
 		}
 	}
 	if r.source.err != nil || r.source.listing.Err != nil {
 		for listed := range r.target.listing.Groups {
-			if name, found := syncedGroup(listed); found && r.cfg.Groups.Selects(name) {
+			if name, found := syncedGroup(listed); found && r.selection.Selects(name) {
 				names = append(names, name)
 			}
 		}
@@ -285,7 +287,7 @@ func (r *round) track(name string) bool {
 		group = &memory{current: r.start, written: syncRecords{}, results: results{advanced: r.start}, reported: reported{}}
 		group.moveEvidence = newMoveEvidence()
 		group.unsynced = map[route.Partition]unsyncedRecord{}
-		group.named = r.cfg.Groups.Outputs(name)
+		group.named = r.selection.Outputs(name)
 		group.unknown = "its topics have not been read from the source"
 	}
 	read, err := r.source.group(name)

@@ -24,8 +24,8 @@ import (
 
 // Config configures group sync for one route. Start from DefaultConfig.
 type Config struct {
-	Groups   selection.Groups
-	Interval time.Duration // between the starts of two rounds
+	Groups   selection.Groups // until Syncer.Select replaces it
+	Interval time.Duration    // between the starts of two rounds
 	// Refresh is the age at which an unchanged offset is committed again, so that it does not expire. A third of the
 	// target's offsets.retention.minutes is used if that is shorter.
 	Refresh time.Duration
@@ -145,6 +145,9 @@ type Syncer struct {
 	metrics *metrics
 	status  atomic.Pointer[Status] // nil while Run is not running
 
+	selected atomic.Pointer[selection.Groups]
+	wake     chan struct{} // starts the next round of Run early
+
 	turn chan struct{} // a lock that allows one round at a time; it guards term
 	term *syncState    // nil while Run is not running
 
@@ -187,10 +190,29 @@ type syncState struct {
 
 // New returns a syncer. It opens no connections.
 func New(cfg Config, deps Deps) *Syncer {
-	s := &Syncer{cfg: cfg, deps: deps, turn: make(chan struct{}, 1)}
-	s.metrics = newMetrics(deps.Registerer, deps.Route.ID().Name, s.status.Load)
+	s := &Syncer{cfg: cfg, deps: deps, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	s.selected.Store(&cfg.Groups)
+	s.metrics = newMetrics(deps.Registerer, deps.Route.ID().Name, func() *Status {
+		if !s.Enabled() {
+			return nil
+		}
+		return s.status.Load()
+	})
 	return s
 }
+
+// Select replaces the selection of groups, and starts a round. A group that is no longer selected keeps its offsets on the
+// target.
+func (s *Syncer) Select(selected selection.Groups) {
+	s.selected.Store(&selected)
+	backoff.Wake(s.wake)
+}
+
+// Selects reports whether a group is synced.
+func (s *Syncer) Selects(group string) bool { return s.selected.Load().Selects(group) }
+
+// Enabled reports whether the selection has an include pattern. Otherwise a round contacts no cluster.
+func (s *Syncer) Enabled() bool { return s.selected.Load().Enabled() }
 
 // Run syncs the groups at every interval until ctx ends. Call it once for each term of leadership.
 func (s *Syncer) Run(ctx context.Context) {
@@ -207,14 +229,17 @@ func (s *Syncer) Run(ctx context.Context) {
 		if err != nil { // see Restart
 			continue
 		}
-		wait := time.Until(result.Round.Add(s.cfg.Interval))
+		wait := s.cfg.Interval
+		if !result.Round.IsZero() {
+			wait = time.Until(result.Round.Add(s.cfg.Interval))
+		}
 		if result.unsettled {
 			wait = min(wait, retry)
 			retry = min(2*retry, s.cfg.Interval)
 		} else {
 			retry = firstRetry
 		}
-		backoff.Sleep(ctx, wait)
+		backoff.SleepOrWake(ctx, wait, s.wake)
 	}
 }
 
@@ -304,10 +329,19 @@ func (s *Syncer) SyncNow(ctx context.Context, req Request) (result *Status, err 
 		defer s.changeUrgent(func() { s.urgent-- })
 	}
 	err = s.inTurn(ctx, func(ctx context.Context) {
+		selected := s.selected.Load()
+		maps.DeleteFunc(s.term.groups, func(name string, _ *memory) bool { return !selected.Selects(name) })
+		if !selected.Enabled() { // the result is that of a new term, so the groups are unknown when they are selected again
+			s.term.listed = time.Now()
+			result = &Status{Interval: s.cfg.Interval, Current: s.term.listed}
+			s.status.Store(result)
+			return
+		}
+
 		sourceCtx, interrupt := context.WithCancelCause(ctx)
 		defer interrupt(nil)
 		s.changeUrgent(func() { s.interrupt = interrupt })
-		r := &round{Syncer: s, req: req, start: time.Now()}
+		r := &round{Syncer: s, selection: selected, req: req, start: time.Now()}
 		r.run(ctx, sourceCtx)
 		if ctx.Err() == nil {
 			result = r.publish()

@@ -34,7 +34,7 @@ const (
 
 // Config holds the settings of the route that decide what is covered.
 type Config struct {
-	Groups  selection.Groups
+	Groups  selection.Groups // until Job.Select replaces it
 	Configs topicconfig.Policy
 	// Uncovered lists the items that the configuration alone shows.
 	Uncovered []status.Condition
@@ -61,10 +61,11 @@ type Deps struct {
 type Job struct {
 	cfg     Config
 	deps    Deps
+	groups  atomic.Pointer[selection.Groups]
 	access  AccessReader
 	tracker status.Tracker
 	runLock backoff.Mutex // allows one run at a time
-	newItem atomic.Bool   // a run has found a new kind of item, and Run has not reacted yet
+	newItem atomic.Bool   // there may be a new kind of item, and Run has not reacted yet
 	// awaitsTopic is true if a target topic did not exist in the latest run, so that its configs are still unknown.
 	awaitsTopic atomic.Bool
 
@@ -78,7 +79,15 @@ type Job struct {
 
 // New returns a job. It does no I/O.
 func New(cfg Config, deps Deps) *Job {
-	return &Job{cfg: cfg, deps: deps, access: AccessReader{deps: deps}}
+	j := &Job{cfg: cfg, deps: deps, access: AccessReader{deps: deps}}
+	j.groups.Store(&cfg.Groups)
+	return j
+}
+
+// Select replaces the selection of group sync, and makes a run due.
+func (j *Job) Select(groups selection.Groups) {
+	j.groups.Store(&groups)
+	j.newItem.Store(true)
 }
 
 // Access returns the reader of the users and ACLs of both clusters.
@@ -231,7 +240,10 @@ func (j *Job) readItems(ctx context.Context, topics []metasync.Topic) ([]status.
 	j.mu.Lock()
 	j.sourceAddresses = f.sourceAddresses
 	j.mu.Unlock()
-	return uncoveredItems(j.cfg, f), ctx.Err()
+
+	cfg := j.cfg
+	cfg.Groups = *j.groups.Load()
+	return uncoveredItems(cfg, f), ctx.Err()
 }
 
 // syncNewACLs runs ACL sync if the target has just begun to lack an ACL, and reports whether it has done so. The forecast

@@ -40,6 +40,7 @@ func groupOperations() []operation {
 
 // GroupSyncer syncs the consumer groups of a route. *groupsync.Syncer implements it and documents the methods.
 type GroupSyncer interface {
+	Enabled() bool
 	Status() (*groupsync.Status, error)
 	SyncNow(ctx context.Context, req groupsync.Request) (*groupsync.Status, error)
 }
@@ -88,7 +89,11 @@ type consumerGroups struct {
 }
 
 func newConsumerGroups(ex *exchange) consumerGroups {
-	return consumerGroups{syncer: ex.route.deps.Groups, routeName: ex.route.deps.Identity.Route.ID().Name}
+	h := consumerGroups{routeName: ex.route.deps.Identity.Route.ID().Name}
+	if syncer := ex.route.deps.Groups; syncer != nil && syncer.Enabled() {
+		h.syncer = syncer
+	}
+	return h
 }
 
 func (h consumerGroups) list(_ context.Context, wanted page) (GroupList, error) {

@@ -11,6 +11,8 @@ import (
 // fakeGroups has one group, billing.
 type fakeGroups struct{}
 
+func (fakeGroups) Enabled() bool { return true }
+
 func (fakeGroups) Status() (*groupsync.Status, error) {
 	now, skipped := time.Now(), groupsync.Result{State: groupsync.Skipped, Problem: groupsync.TopicNotMirrored, Reason: "not mirrored"}
 	return &groupsync.Status{Interval: time.Second, Round: now, Current: now, Unmatched: []string{"typo"}, Groups: []groupsync.Group{{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -61,6 +62,17 @@ func (m *liveMirror) partition(topic string) status.Partition {
 func (m *liveMirror) rateLimited() bool {
 	m.onSource.Produce("orders", slices.Repeat([]string{"record"}, 20)...)
 	return status.Has(m.partition("orders").Conditions, status.RateLimited)
+}
+
+// syncs commits an offset of a group on the source, and reports whether the next round of group sync has the group.
+func (m *liveMirror) syncs(group string) bool {
+	m.onSource.Commit(group, "orders", 0, 0)
+	synced, err := m.Controller.API().Groups.SyncNow(m.t.Context(), groupsync.Request{})
+	if err != nil {
+		return false
+	}
+	_, found := synced.Group(group)
+	return found
 }
 
 // Every key that claims to reload needs a row here, which shows its effect on a running mirror.
@@ -121,6 +133,17 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 				}
 			},
 			func(m *liveMirror) bool { return renamed(m) && m.rateLimited() },
+		},
+		"route.sync.groups.include": {
+			func(_ *liveMirror, f *config.File) { f.Route.Sync.Groups.Include = []string{".*"} },
+			func(m *liveMirror) bool { return m.syncs("audit") },
+		},
+		"route.sync.groups.exclude": {
+			func(_ *liveMirror, f *config.File) {
+				f.Route.Sync.Groups.Include = []string{".*"}
+				f.Route.Sync.Groups.Exclude = []string{"audit"}
+			},
+			func(m *liveMirror) bool { return m.syncs("billing") && !m.syncs("audit") },
 		},
 		"route.transaction_stall_timeout": {
 			func(m *liveMirror, f *config.File) {

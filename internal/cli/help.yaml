@@ -81,7 +81,7 @@ causeway verify:
     transform. The exit code is 0 if the topics are equal. It is 1 if they differ, or if the target deletes records
     earlier than the source. It is 2 if a topic could not be compared.
 
-    - Topics that were added manually are compared only with `--topics`.
+    - Topics that were added manually are compared only if the mirror is running, or with `--topics`.
     - For a mirror that started at `latest`, use `--from mirror-start`.
     - After a mirror that changed the partitions, such as MirrorMaker 1, set `--from` to a time after it stopped.
     - `--from checkpoint` needs a stopped mirror, and compares only the records after its checkpoints.

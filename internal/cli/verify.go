@@ -74,11 +74,6 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err != nil {
 		return &exitError{exitIncomparable, err}
 	}
-	if !routes[0].Coordination.OnDisk() && !v.flags.isSet("topics") {
-		fmt.Fprintln(v.stderr,
-			"only topics that match route.topics.include are compared; "+
-				"use --topics to compare topics that were added manually")
-	}
 	if len(routes) > 1 {
 		return v.compareAll(ctx, routes)
 	}
@@ -165,9 +160,6 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.Route, error) {
 			config.InvalidValue("--from", v.from,
 				"needs the state directory of the mirror (--state); with the state in Kafka or ZooKeeper, use --from earliest"))
 	}
-	if v.routes.api.route == "" && !v.flags.isSet("topics") {
-		errs = append(errs, file.EachRoute(requireTopics))
-	}
 	if err = errors.Join(errs...); err != nil {
 		return nil, err
 	}
@@ -183,9 +175,9 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.Route, error) {
 
 	v.routes.noteScope(ctx, v.stderr, &file, v.flags.config)
 	for _, f := range routes {
-		// Validate again, because the flags can be invalid, and the route of --route may list no topics.
+		// Validate again, because the flags can be invalid.
 		flagsErr := applyKeyFlags(v.flags.set, f.Keys(), selectionFlags...)
-		if err = errors.Join(flagsErr, f.Validate(), requireTopics(f)); err != nil {
+		if err = errors.Join(flagsErr, f.Validate()); err != nil {
 			return nil, err
 		}
 	}
@@ -205,7 +197,7 @@ func (v *verifyCommand) parseFrom() error {
 	return nil
 }
 
-// history sets the directions, the cutovers and the known gaps of a comparison from the running mirror.
+// history sets the topics, the directions, the cutovers and the known gaps of a comparison from the running mirror.
 func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 	name := cmp.Or(v.routes.api.route, routeName(cfg.Route))
 	known := *cfg
@@ -217,7 +209,7 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 		}
 		for i := range slices.Backward(list.Routes) { // the first direction sets Reversed last
 			err = v.addDirection(ctx, c.ForDirection(list.Routes[i].ID()), &list.Routes[i], &known)
-			if err == nil && i > 0 {
+			if err == nil {
 				err = addMirroredTopics(ctx, c.ForDirection(list.Routes[i].ID()), &known)
 			}
 			if err != nil {
@@ -305,8 +297,8 @@ func (v *verifyCommand) addDirection(
 	return err
 }
 
-// addMirroredTopics assigns the topics of a direction to cfg.Reversed, which addDirection has set. No promotion shows the
-// direction of a topic that the reverse direction has discovered.
+// addMirroredTopics assigns the topics of a direction to cfg.Reversed, which addDirection has set. No pattern shows a topic
+// that an operator has added, and no promotion shows the direction of a topic that the reverse direction has discovered.
 func addMirroredTopics(ctx context.Context, c *client.Client, cfg *verify.Config) error {
 	topics, err := client.All[api.Topic](ctx, c, "/api/v1/topics", nil)
 	if err != nil {
@@ -361,6 +353,17 @@ func (v *verifyCommand) compare(ctx context.Context, routeConfig *config.Route) 
 	}
 
 	v.history(ctx, &cfg)
+	if v.flags.isSet("topics") {
+		cfg.OnlyPatterns = true
+	} else if cfg.GapsUnknown != "" {
+		if err = requireTopics(routeConfig); err != nil {
+			return found, fmt.Errorf("%w, or --api must name the running mirror", err)
+		}
+		if !routeConfig.Coordination.OnDisk() {
+			fmt.Fprintf(v.stderr, "route %s: without the running mirror, only topics that match route.topics.include are compared; "+
+				"use --api or --topics to compare topics that were added manually\n", routeName(routeConfig))
+		}
+	}
 	if v.from == "checkpoint" {
 		if !bolt.Exists(routeConfig.Offsets.Dir) {
 			return found, fmt.Errorf("no checkpoints in --state %s: it has no file %s",

@@ -126,6 +126,7 @@ func TestVerifyReadsTheKnownGapsFromTheMirror(t *testing.T) {
 	for path, body := range map[string]string{
 		"routes/default": `{"name": "default", "direction": "reverse", "source": "b", "target": "a"}`,
 		"promotions":     `{"items": []}`,
+		"topics":         `{"items": []}`,
 		"gaps":           `{"items": [{"topic": "a.orders", "cluster": "a", "cluster_topic": "orders", "kind": "stranded", "on_target": true, "from": 0, "to": 1}]}`,
 	} {
 		mux.HandleFunc("/api/v1/"+path, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) })

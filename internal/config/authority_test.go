@@ -103,7 +103,8 @@ func TestReverseDirectionHasOnlyTheSettingsOfTheFile(t *testing.T) {
 	require.Equal(t, "orders", h.TargetName("a.orders"))
 	discovery := controlplane.ControllerConfig(one, h).Discovery
 	for topic, allowed := range map[string]bool{"a.orders": true, "orders": false, "evil": false, "a.payouts": false, "a.ordeals": false} {
-		require.Equal(t, allowed, discovery.Permit(topic, h.TargetName(topic)) == nil, topic)
+		byHand := topic == "a.payouts" // an operator can add it to the forward direction, which may then promote it
+		require.Equal(t, allowed || byHand, discovery.Permit(topic, h.TargetName(topic)) == nil, topic)
 		require.Equal(t, allowed, discovery.SkipReason(topic) == "", topic)
 	}
 }

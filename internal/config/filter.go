@@ -48,7 +48,7 @@ func (r *Route) Filter() (Filter, error) {
 		lists:        topicLists(r),
 		unrestricted: r.Compat.Unrestricted,
 		stored:       r.restricted,
-		selectedOnly: len(include) > 0 && (r.Server.ReadOnly || r.NeedsPromotion()),
+		selectedOnly: len(include) > 0 && r.Server.ReadOnly,
 	}
 	if r.Topics.Reversed() && r.UniformRenamePattern() != "{topic}" {
 		filter.lists = selection.Lists{}
@@ -145,12 +145,14 @@ func (f Filter) Permit(topic, target string) error {
 	case f.unrestricted:
 	case selection.Internal(topic):
 		reason = "it is an internal topic"
+	case f.nameOf(topic) == "":
+		reason = "it is not the copy of a topic of the route"
 	case f.Exclusion(topic) != "":
 		reason = "it " + f.Exclusion(topic)
 	case f.syncsSchemas() && target == RegistryTopic: // the mapping file may have changed since f was compiled
 		reason = "it " + reasonOverwritesRegistry
 	case f.selectedOnly && f.SkipReason(topic, false) != "":
-		reason = "route.topics.include does not select it, and with server.read_only or in a failback only selected topics are mirrored"
+		reason = "route.topics.include does not select it, and with server.read_only only selected topics are mirrored"
 	case f.stored && !slices.ContainsFunc(f.permits, func(covers permit) bool { return covers(topic, target) }):
 		reason = AllowKey + " does not cover copying it to topic " + target
 	}

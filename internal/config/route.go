@@ -140,7 +140,7 @@ func (r *Route) ConfigPolicy(rules func(topic string) map[string]string) topicco
 func (r *Route) Restricted() bool { return r.restricted }
 
 // NeedsPromotion reports whether r is a reverse direction that only the default allows. It may then copy only the topics
-// that the route selects and that its forward direction has promoted.
+// that the file lets the forward direction copy, however they were selected, and that this direction has promoted.
 func (r *Route) NeedsPromotion() bool {
 	return r.Topics.Reversed() && r.RuntimeRoutes.Allow == nil && !r.Compat.Unrestricted
 }

@@ -56,6 +56,11 @@ func TestRetiredRouteIsHealthyWithoutItsSource(t *testing.T) {
 		plan := m.do(cutover.Failback)
 		require.EqualValues(t, 1, plan.Totals.Missing)
 		w.a.AwaitValues("orders", append(written, w.b.produce("orders", 2)...))
+
+		// The measured tail replaces the gap without an end, which would cover every later record.
+		known := m.gaps()
+		require.Len(t, known, 1)
+		require.EqualValues(t, 3, known[0].To)
 	})
 }
 

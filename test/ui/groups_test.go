@@ -12,6 +12,8 @@ import (
 // fakeGroups has a group in each state. Forcing the group "shipping" makes it exact.
 type fakeGroups struct{ forced atomic.Bool }
 
+func (*fakeGroups) Enabled() bool { return true }
+
 func (f *fakeGroups) Status() (*groupsync.Status, error) {
 	now, exact := time.Now(), groupsync.Result{State: groupsync.Exact}
 	shipping := groupsync.Result{

@@ -103,7 +103,7 @@ type Controller struct {
 	lineage   *promotioncopy.Lineage // nil if cutovers is nil
 	inventory *inventory.Job         // nil if cutovers is nil
 	keys      *keys.Job              // nil if cutovers is nil
-	groups    *groupsync.Syncer      // nil if group sync is off
+	groups    *groupsync.Syncer      // nil if cutovers is nil
 	configs   *metasync.Syncer       // nil with config.Compat.ClustersOnly
 	schemas   *schemasync.Syncer     // nil if schema sync is off
 }
@@ -322,6 +322,14 @@ func (c *Controller) reloadHooks() []config.Hook[config.Route] {
 			},
 		},
 		{Keys: []string{"route.readiness.ignore"}, Apply: c.reloaded.setIgnored},
+		{Keys: []string{"route.sync.groups.include", "route.sync.groups.exclude"}, Apply: c.selectGroups},
+	}
+}
+
+func (c *Controller) selectGroups(f *config.Route) {
+	if c.cutovers != nil {
+		c.groups.Select(f.Sync.Groups.Selection())
+		c.inventory.Select(f.Sync.Groups.Selection())
 	}
 }
 

@@ -35,9 +35,7 @@ func (c *Controller) buildFeatures() {
 		Lineage: c.lineage,
 	}
 
-	if len(c.file.Sync.Groups.Include) > 0 {
-		c.groups = c.newGroupSync()
-	}
+	c.groups = c.newGroupSync()
 	if !c.file.Compat.ClustersOnly {
 		c.configs = c.newConfigSync()
 	}
@@ -55,6 +53,7 @@ func (c *Controller) buildFeatures() {
 func (c *Controller) featureJobs() controller.FeatureJobs {
 	jobs := controller.FeatureJobs{
 		Cutovers:  cutoverJob{c.cutovers},
+		GroupSync: controller.Loop(c.groups.Run),
 		Inventory: controller.Loop(c.inventory.Run),
 		Keys:      c.keys,
 		LineageRenewal: controller.Periodic{
@@ -62,9 +61,6 @@ func (c *Controller) featureJobs() controller.FeatureJobs {
 			Interval: promotioncopy.RenewInterval,
 			Do:       c.lineage.Renew,
 		},
-	}
-	if c.groups != nil {
-		jobs.GroupSync = controller.Loop(c.groups.Run)
 	}
 	if c.configs != nil {
 		jobs.ConfigSync = configSyncJob{c.configs, c.cutovers}
@@ -90,7 +86,7 @@ func (c *Controller) newTranslator() *translate.Translator {
 			return rules.Promoted
 		},
 		LastKnown: func(ctx context.Context, group string) groups.Offsets {
-			if c.groups == nil {
+			if c.groups == nil || !c.groups.Enabled() {
 				return nil
 			}
 			known, _ := c.groups.LastKnown(ctx, group) // the caller reports the error of the source instead
@@ -258,10 +254,8 @@ func (c *Controller) newCutovers() *cutover.Manager {
 	}
 	deps.Source.Groups = c.deps.Source.UnboundGroups
 	deps.Target.Groups = c.deps.Target.GroupSync
-	deps.SyncsGroup = new(c.file.Sync.Groups.Selection()).Selects
-	if c.groups != nil {
-		deps.Groups = c.groups
-	}
+	deps.SyncsGroup = c.groups.Selects
+	deps.Groups = c.groups
 	if c.configs != nil {
 		deps.Configs = c.configs
 	}

@@ -50,10 +50,12 @@ type Config struct {
 	MirrorStart bool
 	// Narrowed is true if flags have replaced the topic patterns of Route, so the route may also mirror other topics.
 	Narrowed bool
+	// OnlyPatterns omits the topics of Promotions that the include patterns of Route do not select.
+	OnlyPatterns bool
 	// Reversed is true if the route now mirrors from the target of File to its source. The comparison keeps the
 	// direction of File.
 	Reversed bool
-	// Promotions replaces Reversed for single topics, such as the promoted ones. Its keys are the source topics of File.
+	// Promotions has the topics of the running mirror, and replaces Reversed for them. Its keys are the source topics of File.
 	Promotions map[string]Promotion
 	// Originals has the standby settings of the topics that were failed back. Its keys are the target topics of File.
 	Originals map[string]topicconfig.Original
@@ -384,6 +386,14 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	return pairs, found, err
 }
 
+// skipReason returns why a source topic is not compared, or "".
+func (v *verification) skipReason(topic string) string {
+	if _, ofMirror := v.Promotions[topic]; ofMirror && !v.OnlyPatterns {
+		return v.topics.Exclusion(topic)
+	}
+	return v.topics.SkipReason(topic, false)
+}
+
 // selected returns the topics to compare. It skips topics that cannot be compared or are missing on the target, and
 // lists them in the result. It returns an error if no topic is selected.
 func (v *verification) selected(ctx context.Context, source, target *side) (map[string]handler.Topic, Result, error) {
@@ -391,7 +401,7 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 	sharing := map[string][]string{}
 	found := Result{NotCompared: []string{}}
 	for _, name := range slices.Sorted(maps.Keys(source.partitions)) {
-		if v.topics.SkipReason(name, false) != "" {
+		if v.skipReason(name) != "" {
 			continue
 		}
 		t, err := v.handler.Topic(name)
@@ -534,7 +544,7 @@ func (v *verification) checkSelection(ctx context.Context, source *side, found *
 
 	topics := selection.Source{
 		Topics:     slices.Sorted(maps.Keys(source.partitions)),
-		SkipReason: func(topic string) string { return v.topics.SkipReason(topic, false) },
+		SkipReason: v.skipReason,
 	}
 	problems := lists.Check(topics)
 	if v.Narrowed { // the settings of any existing topic may have an effect
