@@ -36,23 +36,38 @@ type Deps struct {
 	Owners *ownership.Table
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
-	// Resuming returns the topics that a rebuild or a failback excludes temporarily. It does no I/O, and may be nil.
-	Resuming func() map[string]bool
-	// Retired returns the topics that the opposite direction has retired. Unlike a promoted topic, an operator may add such
-	// a topic again. It does no I/O, and may be nil.
-	Retired func() map[string]bool
+	// Records may be nil if the route has no cutovers.
+	Records Records
 	// LineagePromoted returns the topics that the route's lineage records on the target list as promoted. It may be nil.
 	LineagePromoted func(ctx context.Context) ([]string, error)
 	// Backup holds the optional dependencies of backups and restores.
 	Backup backup.Features
 	// CheckAuthority returns an error while the route must not get new topics. It does no I/O, and may be nil.
 	CheckAuthority func() error
-	// Discovers reports whether discovery may add topics, which ends with a cutover of the whole route. If idle is true
-	// too, the route no longer needs its source. Discovers may be nil.
-	Discovers func(ctx context.Context) (discovers, idle bool, err error)
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
 	Pool *Pool
 }
+
+// Records connects discovery and the topic commands with the records of the topics (see package topicstate).
+// *cutover.Manager implements it and documents the methods.
+type Records interface {
+	Activity(ctx context.Context) (route.Activity, error)
+	Discovered(ctx context.Context, found []string) (admitted []string, err error)
+	Adding(ctx context.Context, topic string) error
+	Added(ctx context.Context)
+	Resuming() map[string]bool
+	RetiredByOpposite(topics []string) []string
+}
+
+// noRecords implements Records for a route without cutovers.
+type noRecords struct{}
+
+func (noRecords) Activity(context.Context) (route.Activity, error)               { return route.Activity{}, nil }
+func (noRecords) Discovered(_ context.Context, found []string) ([]string, error) { return found, nil }
+func (noRecords) Adding(context.Context, string) error                           { return nil }
+func (noRecords) Added(context.Context)                                          {}
+func (noRecords) Resuming() map[string]bool                                      { return nil }
+func (noRecords) RetiredByOpposite([]string) []string                            { return nil }
 
 // Checkpoints reads the stored checkpoints, and reads and writes the route's metadata in the same store. offsets.Store
 // implements it.

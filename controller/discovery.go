@@ -38,9 +38,7 @@ type Discoverer struct {
 	source        Kafka
 	target        Kafka
 	promoted      promotedLookup
-	resuming      func() map[string]bool                                      // see Deps.Resuming
-	retired       func() map[string]bool                                      // see Deps.Retired
-	activity      func(ctx context.Context) (discovers, idle bool, err error) // see Deps.Discovers
+	records       Records
 
 	writer    *writer
 	agreement *agreement
@@ -115,6 +113,8 @@ func (d *Discoverer) discover(ctx context.Context) error {
 				Message:  "topic discovery has recovered",
 			})
 		}
+	case ctx.Err() == nil && d.isIdle(ctx): // the old source may be switched off
+		d.selection.failure.Store(nil)
 	case ctx.Err() == nil:
 		d.metrics.jobErrors.WithLabelValues("discovery").Inc()
 		failure := status.DiscoveryFailed.OfRoute(err.Error())
@@ -138,15 +138,27 @@ func (d *Discoverer) discover(ctx context.Context) error {
 // reconcileTopics stops the topics that are no longer selected, adds newly selected topics, and expands the topics that
 // have gained partitions on the source. A failure for one topic does not affect the others.
 func (d *Discoverer) reconcileTopics(ctx context.Context, cfg *Discovery) error {
-	if _, idle, _ := d.cutoverState(ctx); idle { // withoutPromoted returns the error
-		return nil
-	}
-
 	// A deselected topic must stop even if the fingerprints cannot be published.
 	publishErr := d.agreement.publish(ctx)
 	stopErr := d.stopDeselected(ctx, cfg)
+	retireErr := d.stopRetired(ctx)
 	followErr := d.followSource(ctx, cfg)
-	return errors.Join(publishErr, stopErr, followErr)
+	return errors.Join(publishErr, stopErr, retireErr, followErr)
+}
+
+// stopRetired stops the topics that the opposite direction has retired while this one had no leader.
+func (d *Discoverer) stopRetired(ctx context.Context) error {
+	retired := d.records.RetiredByOpposite(d.cluster.State().TopicNames())
+	if len(retired) == 0 {
+		return nil
+	}
+	return d.guard.StopTopics(ctx, retired)
+}
+
+// isIdle reports whether cutovers have left the direction without a use for its source.
+func (d *Discoverer) isIdle(ctx context.Context) bool {
+	activity, _ := d.records.Activity(ctx)
+	return activity.Idle && len(d.cluster.State().Topics) == 0
 }
 
 // followSource adds and expands topics, and updates the Selection.
@@ -186,12 +198,9 @@ func (d *Discoverer) followSource(ctx context.Context, cfg *Discovery) error {
 			})
 		}
 	}
-	if d.resuming != nil {
-		resuming := d.resuming()
-		maps.DeleteFunc(report.excluded, func(name, _ string) bool { return resuming[name] && state.Excluded[name] })
-	}
+	resuming := d.records.Resuming()
+	maps.DeleteFunc(report.excluded, func(name, _ string) bool { return resuming[name] && state.Excluded[name] })
 	errs = append(errs, d.addFound(ctx, state, found, report))
-	d.recordRetired(state, report)
 
 	d.selection.check(ctx, source, report)
 	// Add the topics that are configured by name but that the source cluster does not list.
@@ -213,11 +222,10 @@ func (d *Discoverer) addFound(
 	if err != nil {
 		return err
 	}
-	// This precedes the next step, because a topic that counts as promoted holds its target topic, and an undo starts it.
 	if found, err = d.withoutCollisions(ctx, state, found, report); err != nil {
 		return err
 	}
-	if found, err = d.unlessEnded(ctx, found, report); err != nil {
+	if found, err = d.ofThisDirection(ctx, found, report); err != nil {
 		return err
 	}
 	if err := d.starts.saveFirstDiscovery(ctx, state, report.listed, found); err != nil {
@@ -234,6 +242,7 @@ func (d *Discoverer) addFound(
 		}
 		return nil
 	}
+	defer d.records.Added(ctx)
 	return d.assigner.adopt(ctx, found)
 }
 
@@ -251,19 +260,6 @@ func (d *Discoverer) withoutCollisions(
 	}
 	maps.Copy(report.excluded, reasons)
 	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return reasons[topic.Name] != "" }), nil
-}
-
-// recordRetired records the topics that a retirement has stopped. The configuration may still name them.
-func (d *Discoverer) recordRetired(state *coordination.State, report *discoveryReport) {
-	if d.retired == nil {
-		return
-	}
-	for name := range d.retired() {
-		if state.Excluded[name] {
-			report.retired = append(report.retired, name)
-			delete(report.excluded, name)
-		}
-	}
 }
 
 // listTopics returns the partition counts of all topics of a cluster. The result is empty if the cluster is not
@@ -357,39 +353,35 @@ func (d *Discoverer) withoutPromoted(
 	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return promoted[topic.Name] }), nil
 }
 
-// unlessEnded returns the discovered topics, or records them in the report if a cutover of the whole route covers them.
-// No cutover covers a copy-only topic, so it always belongs to the forward direction.
-func (d *Discoverer) unlessEnded(
+// ofThisDirection removes the discovered topics whose applications use the other cluster. No cutover covers a copy-only
+// topic, so it always belongs to the forward direction.
+func (d *Discoverer) ofThisDirection(
 	ctx context.Context, found []coordination.Topic, report *discoveryReport,
 ) ([]coordination.Topic, error) {
-	discovers, _, err := d.cutoverState(ctx)
+	activity, err := d.records.Activity(ctx)
 	if err != nil {
 		return nil, err
 	}
-	report.ended = !discovers
+	report.partial = activity.Partial
 
 	cfg := d.config.Load()
-	var added []coordination.Topic
+	own := map[string]bool{}
+	var standbys []string
 	for _, topic := range found {
-		copyOnly := cfg.CopyOnly != nil && cfg.CopyOnly(topic.Name)
-		switch {
-		case copyOnly && cfg.Reversed:
-		case copyOnly || discovers:
-			added = append(added, topic)
-		default:
-			report.unmirrored = append(report.unmirrored, topic.Name)
+		if cfg.CopyOnly != nil && cfg.CopyOnly(topic.Name) {
+			own[topic.Name] = !cfg.Reversed
+		} else {
+			standbys = append(standbys, topic.Name)
 		}
 	}
-	return added, nil
-}
-
-// cutoverState returns the result of Deps.Discovers. A route with assigned topics is never idle.
-func (d *Discoverer) cutoverState(ctx context.Context) (discovers, idle bool, err error) {
-	if d.activity == nil {
-		return true, false, nil
+	admitted, err := d.records.Discovered(ctx, standbys)
+	if err != nil {
+		return nil, err
 	}
-	discovers, idle, err = d.activity(ctx)
-	return discovers, idle && len(d.cluster.State().Topics) == 0, err
+	for _, name := range admitted {
+		own[name] = true
+	}
+	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return !own[topic.Name] }), nil
 }
 
 // stopDeselected removes the topics that the configuration no longer selects. It uses only topic names, so an

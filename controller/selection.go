@@ -39,11 +39,9 @@ type discoveryReport struct {
 	missing  map[string]bool     // mirrored topics that the source does not list
 	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
 	promoted map[string]bool
-	retired  []string
 	listed   map[string]int32 // the partition counts of all source topics
 
-	ended      bool     // after a cutover of the whole route, the patterns select no more topics
-	unmirrored []string // the topics that they would have selected
+	partial bool // see route.Activity
 }
 
 // Discovered reports whether discovery has determined which topics to mirror. Call it before Term.State, so that the
@@ -63,9 +61,6 @@ func (s *Selection) Excluded() map[string]string {
 	}
 	return excluded
 }
-
-// Unmirrored returns the topics that the latest discovery would have added without a cutover of the whole route.
-func (s *Selection) Unmirrored() []string { return s.report.Load().unmirrored }
 
 // WouldMirror reports whether the route would mirror a topic that the source lists.
 func (s *Selection) WouldMirror(topic string) bool {
@@ -124,12 +119,12 @@ func (s *Selection) check(ctx context.Context, source map[string]int32, found *d
 	}
 
 	lists := discovery.Lists
-	if found.ended {
+	if found.partial {
 		lists = selection.Lists{}
 	}
 	lists.Added = selection.Entries(mirroredKey, state.TopicNames()...)
 	// A promoted or retired topic counts as mirrored, even after it has been deleted on the source.
-	known := slices.AppendSeq(slices.Concat(names, found.retired), maps.Keys(found.promoted))
+	known := slices.AppendSeq(slices.Clone(names), maps.Keys(found.promoted))
 	slices.Sort(known)
 	problems := lists.Check(selection.Source{
 		Topics:     slices.Compact(known),

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -175,6 +176,7 @@ func (t *Term) buildSelection(ctrl *Controller) {
 func (t *Term) buildCommands(ctrl *Controller) {
 	deps := &ctrl.deps
 	t.Topics = &TopicCommands{
+		records:       cmp.Or[Records](deps.Records, noRecords{}),
 		startAtTarget: ctrl.cfg.StartAtTarget,
 		log:           deps.Log,
 		cluster:       t.cluster,
@@ -220,9 +222,7 @@ func (t *Term) buildJobs(ctrl *Controller) {
 		source:        deps.Source,
 		target:        deps.Target,
 		promoted:      deps.Promoted,
-		resuming:      deps.Resuming,
-		retired:       deps.Retired,
-		activity:      deps.Discovers,
+		records:       cmp.Or[Records](deps.Records, noRecords{}),
 		writer:        t.writer,
 		agreement:     t.agreement,
 		assigner:      t.assigner,

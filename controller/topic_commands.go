@@ -32,6 +32,7 @@ type TopicCommands struct {
 	restore       *restoreGate
 	guard         *PromotionGuard
 	starts        *startPositions
+	records       Records
 }
 
 // Topic returns the ideal state and the external view of a topic. The caller must not modify them. Errors:
@@ -58,6 +59,11 @@ func (c *TopicCommands) Add(ctx context.Context, name string, partitions int32) 
 	if err := c.checkStateAllows(ctx, name); err != nil {
 		return err
 	}
+
+	if err := c.records.Adding(ctx, name); err != nil {
+		return err
+	}
+	defer c.records.Added(ctx)
 
 	if c.cluster.State().Excluded[name] {
 		if err := c.cluster.Exclude(ctx, false, name); err != nil {

@@ -38,7 +38,7 @@ func (noCompanion) Problems() []status.Condition { return nil }
 // that direction, but the applications depend on the system that it has made active.
 func companionProblems(both directions) []status.Condition {
 	problems := both.own.companionProblems()
-	if both.opposite != nil && !both.swapped().needsListing() {
+	if both.opposite != nil && !both.swapped().hasWork() {
 		problems = append(problems, both.opposite.companionProblems()...)
 	}
 	return problems

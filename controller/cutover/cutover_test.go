@@ -1,7 +1,6 @@
 package cutover
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -71,7 +70,6 @@ type fakeRoute struct {
 	manager  *Manager
 	unmapped bool // the target topic is unknown
 	excluded bool
-	follower bool                  // another process leads the direction
 	onRemove func(context.Context) // may be nil
 }
 
@@ -97,13 +95,6 @@ func (r *fakeRoute) Stop(ctx context.Context, _ []string) error {
 
 func (r *fakeRoute) Resume(ctx context.Context, _ map[string]int32) error {
 	return r.write(ctx, func() error { r.assigned.Store(true); return nil })
-}
-
-func (r *fakeRoute) RemoveReverse(ctx context.Context) error {
-	if r.onRemove != nil {
-		r.onRemove(ctx)
-	}
-	return nil
 }
 
 func (r *fakeRoute) Topics(context.Context) (map[string]observe.Topic, error) {
@@ -135,13 +126,9 @@ func (*fakeRoute) All(context.Context) (map[string]lineage.Promotion, error) {
 
 func (*fakeRoute) SelectedPromoted(context.Context, bool) ([]string, error) { return nil, nil }
 
-func (*fakeRoute) Permit(string, string) error                           { return nil }
-func (*fakeRoute) Targets(context.Context) (map[string]bool, error)      { return map[string]bool{}, nil }
-func (*fakeRoute) Reverse() route.ReverseState                           { return route.ReverseState{} }
-func (*fakeRoute) SetRetirement(context.Context, route.Retirement) error { return nil }
-func (*fakeRoute) ReadReverse(context.Context) (*topicstate.State, error) {
-	return &topicstate.State{}, nil
-}
+func (*fakeRoute) Permit(string, string) error                             { return nil }
+func (*fakeRoute) Targets(context.Context) (map[string]bool, error)        { return map[string]bool{}, nil }
+func (*fakeRoute) Reverse() route.ReverseState                             { return route.ReverseState{} }
 func (*fakeRoute) Paused() bool                                            { return false }
 func (*fakeRoute) Others() Others                                          { return Others{} }
 func (*fakeRoute) Allows(map[string]observe.Topic) error                   { return nil }
@@ -152,15 +139,20 @@ func (*fakeRoute) Record(context.Context) error                            { ret
 func (*fakeRoute) DeleteHops(context.Context, []string) error              { return nil }
 func (*fakeRoute) Prepare(context.Context, map[string]observe.Topic) error { return nil }
 func (*fakeRoute) Rebind(context.Context) error                            { return nil }
-func (*fakeRoute) SetShare(context.Context, route.Share) error             { return nil }
-func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error   { return nil }
-func (*fakeRoute) Select([]string) (map[string]string, error)              { return map[string]string{}, nil }
-func (*fakeRoute) CopyOnly() map[string]route.CopyOnly                     { return nil }
-func (*fakeRoute) CopyOnlyByConfig(string) route.CopyOnly                  { return "" }
-func (*fakeRoute) IsCopyOnlyTarget(string) bool                            { return false }
-func (*fakeRoute) Unmirrored() []string                                    { return nil }
-func (r *fakeRoute) Excluded(string) bool                                  { return r.excluded }
-func (r *fakeRoute) Manager() (*Manager, bool)                             { return r.manager, true }
+func (*fakeRoute) SetUses(context.Context, route.Uses) error               { return nil }
+func (r *fakeRoute) RemoveReverse(ctx context.Context) error {
+	if r.onRemove != nil {
+		r.onRemove(ctx)
+	}
+	return nil
+}
+func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error { return nil }
+func (*fakeRoute) Select([]string) (map[string]string, error)            { return map[string]string{}, nil }
+func (*fakeRoute) CopyOnly() map[string]route.CopyOnly                   { return nil }
+func (*fakeRoute) CopyOnlyByConfig(string) route.CopyOnly                { return "" }
+func (*fakeRoute) IsCopyOnlyTarget(string) bool                          { return false }
+func (r *fakeRoute) Excluded(string) bool                                { return r.excluded }
+func (r *fakeRoute) Manager() (*Manager, bool)                           { return r.manager, true }
 
 // pair is a route that has mirrored the source offsets 2 to 4 to the target offsets 0 to 2, and its reverse direction.
 type pair struct {
@@ -207,7 +199,6 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
 		r.manager = New(cfg, Deps{
 			PurgedOnTarget: new(groups.Client).Purged, // it sends no request without a repartition topic
-			KnownExcluded:  r.Excluded,
 
 			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
 			Route: route.Route{Name: "a-b", Direction: way}, Store: r, Mirror: r, Selection: r, Assignment: r, Lineage: r,
@@ -219,10 +210,7 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	}
 	manage(route.Forward, p.forward, p.reverse, p.a, p.b)
 	manage(route.Reverse, p.reverse, p.forward, p.b, p.a)
-	runs := []func(context.Context) error{p.forward.manager.Lead(ctx)}
-	if !p.reverse.follower {
-		runs = append(runs, p.reverse.manager.Lead(ctx))
-	}
+	runs := []func(context.Context) error{p.forward.manager.Lead(ctx), p.reverse.manager.Lead(ctx)}
 	for _, run := range runs {
 		leader.Go(func() { _ = run(ctx) })
 	}
@@ -288,14 +276,17 @@ func (p *pair) run(o Options) Plan {
 	return plan
 }
 
-// changePromotion changes or adds the stored promotion of the topic orders.
-func changePromotion(t *testing.T, documents offsets.DocumentStore, change func(*topicstate.Promotion)) {
+// storePromotion promotes the topic orders in the stored records, without a plan.
+func storePromotion(t *testing.T, documents offsets.DocumentStore, promotion *topicstate.Promotion) {
 	t.Helper()
-	store := topicstate.NewStore(documents, route.Route{}, func() bool { return true })
+	store := topicstate.NewStore(documents, func() bool { return true })
 	require.NoError(t, store.Load(t.Context()))
-	record := cmp.Or(store.State().Promoted["orders"], &topicstate.Promotion{}).Clone()
-	change(record)
-	require.NoError(t, store.Put(t.Context(), topicstate.Change{Promoted: map[string]*topicstate.Promotion{"orders": record}}))
+	next, err := store.Table().Records["orders"].After(topicstate.Promote, topicstate.State{})
+	require.NoError(t, err)
+	require.NoError(t, store.Put(t.Context(), topicstate.Change{
+		Transitions: map[string]topicstate.Transition{"orders": {State: next, Target: "orders"}},
+		Promoted:    map[string]*topicstate.Promotion{"orders": promotion},
+	}))
 }
 
 func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T) {
@@ -311,7 +302,7 @@ func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T)
 	require.False(t, survived)
 	p.reverse.wrote = func() {}
 	p.reverse.assigned.Store(false)
-	changePromotion(t, p.reverse, func(record *topicstate.Promotion) { *record = topicstate.Promotion{Target: "orders", At: time.Now()} })
+	storePromotion(t, p.reverse, &topicstate.Promotion{Plan: "later"})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer p.start(ctx).Wait()
 	defer cancel()
@@ -325,9 +316,7 @@ func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T)
 func TestFailoverRecordsAPromotionWhosePlanWasLost(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
-	changePromotion(t, p.forward, func(record *topicstate.Promotion) {
-		*record = topicstate.Promotion{Target: "orders", Partitions: make([]topicstate.Offsets, 1)}
-	})
+	storePromotion(t, p.forward, &topicstate.Promotion{Plan: "lost", Partitions: make([]topicstate.Offsets, 1)})
 	p.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
 	p.run(Options{Kind: Failback})
 }
@@ -411,7 +400,7 @@ func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 		r.setForecast(&observe.Observation{
 			Topics: map[string]observe.Topic{"orders": {Target: test.topic, Partitions: 1}}, Partitions: []route.Partition{orders()},
 			Status:      &status.Status{Partitions: status.Partitions{&p}},
-			Promotions:  &topicstate.State{},
+			Promotions:  &topicstate.Table{},
 			Checkpoints: map[route.Partition]*offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
 			Source:      logscan.Describe(t.Context(), source.Client, []string{"orders"}, time.Minute),
 			Target:      logscan.Describe(t.Context(), test.target.Client, []string{test.topic}, time.Minute),

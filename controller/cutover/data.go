@@ -34,8 +34,6 @@ type planData struct {
 	Patterns []string `json:"patterns,omitempty"`
 	// Skipped lists the selected topics for which the cutover was done before this plan, sorted.
 	Skipped []string `json:"skipped,omitempty"`
-	// Created lists the selected topics that have no promotion, because they were created on the target, sorted.
-	Created []string `json:"created,omitempty"`
 	// WithSource is true if the source was reachable when the plan started.
 	WithSource bool `json:"with_source"`
 	// RemovedGateways lists the unresponsive gateways that the request has removed. An early end does not revert that.
@@ -162,7 +160,6 @@ func (d planData) Summarized() planData {
 func (d planData) Brief() planData {
 	d.Topics = nil
 	d.Skipped = nil
-	d.Created = nil
 	d.Report = Report{}
 	d.GroupCount = 0
 	return d

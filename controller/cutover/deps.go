@@ -17,7 +17,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/observe"
-	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -174,21 +173,18 @@ type Topology interface {
 	Check(ctx context.Context, topics map[string]observe.Topic) error
 	// Others returns how the other routes of this process use the two clusters. It does no I/O.
 	Others() Others
-	// Select returns the source topic of each of the target topics that the route's patterns select. The name is empty if
-	// another route mirrors the topic, or if it is the copy of a copy-only topic. The originals of those copies are omitted.
+	// Select returns the source topic of each of the target topics that the route's patterns select, and that the reverse
+	// direction may mirror. Only the forward direction may call it.
 	Select(targets []string) (map[string]string, error)
 	// Prepare starts the direction, so that it can map the given topics back. It adds no topic, and is idempotent.
 	Prepare(ctx context.Context, topics map[string]observe.Topic) error
-	// SetShare stores which of the directions are listed. It is idempotent.
-	SetShare(ctx context.Context, share route.Share) error
+	// SetUses stores what the processes do with the directions. It needs only the route's configured target, unless the
+	// reverse direction is to be listed. It is idempotent.
+	SetUses(ctx context.Context, uses route.Uses) error
 	// RemoveReverse removes the reverse direction, and keeps its checkpoints.
 	RemoveReverse(ctx context.Context) error
 	// Reverse returns what the catalogs say about the reverse direction. It does no I/O.
 	Reverse() route.ReverseState
-	// ReadReverse reads the promotions of a stored reverse direction, which need not run.
-	ReadReverse(ctx context.Context) (*topicstate.State, error)
-	// SetRetirement stores what the reverse direction must no longer do. It needs only the route's configured target.
-	SetRetirement(ctx context.Context, retired route.Retirement) error
 }
 
 // Others describes the other routes of a process, as seen from one direction.
@@ -244,9 +240,6 @@ type Deps struct {
 	SourceAdmin, TargetAdmin TopicAdmin
 	// UnboundTarget reaches the cluster at the target's address, even if it has replaced the target.
 	UnboundTarget *wire.Client
-	// KnownExcluded is like Selection.Excluded, but needs no leadership. It is false while the state is unknown.
-	// Only the status uses it. True would report each topic that was failed back as stopped whenever a process starts.
-	KnownExcluded func(topic string) bool
 }
 
 // loadedOpposite implements environment.opposite.

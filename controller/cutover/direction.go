@@ -36,13 +36,15 @@ import (
 // on their source.
 type direction interface {
 	snapshot() *snapshot
-	// startLock returns the lock that a request holds until it has stored its plan.
-	startLock() *backoff.Mutex
 	gatewaySide() *gateways.Direction
-	unmirrored() *unmirroredTopics
+	// Only the forward direction's results of these three methods may be used.
+	newTopics() *newTopics
+	listing() *listing
+	promoteLock() *backoff.Mutex // keeps promotes from starting in both directions at once
+	// store stores those of the states that are newer than the direction's copy.
+	store(ctx context.Context, next map[string]topicstate.Transition) error
 	// listTopics updates snapshot.mirrored.
 	listTopics(ctx context.Context) error
-	topicHistory(ctx context.Context, name string) (TopicHistory, error)
 
 	// A failback and an undo call these methods, in this order.
 	stop(ctx context.Context, topics []string) error
@@ -50,14 +52,12 @@ type direction interface {
 	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets) error
 	reclaim(ctx context.Context, topics []string, rebuilt map[string]*topicstate.Rebuild) ([]metasync.Change, error)
 	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*topicstate.Rebuild) error
-	excludeUnmoved(ctx context.Context, opposite direction) error
-	setPatterns(ctx context.Context, next topicstate.Patterns, condition func() bool) error
 	followTopics(ctx context.Context) companion.Outcome
 	refreshVerdict(ctx context.Context, resumed map[string]int32)
 	importPlans(ctx context.Context, plans []*storedPlan) error
 
-	// retire stops topics, ends their rebuilds, accepts their gaps, and optionally ends discovery.
-	retire(ctx context.Context, topics []string, endsDiscovery bool) error
+	// retire stops topics, ends their rebuilds, and accepts their gaps.
+	retire(ctx context.Context, topics []string) error
 
 	// Only a rebuild calls these.
 	seal(ctx context.Context, topics []string, parts []route.Partition) error
@@ -77,7 +77,9 @@ type localDirection struct {
 	mirror    observe.Mirror
 	plans     *plan.Store[planData]
 	admission *gateways.Direction
-	onTarget  *unmirroredTopics
+	created   *newTopics
+	listed    *listing
+	promoting backoff.Mutex
 }
 
 func (d *localDirection) snapshot() *snapshot {
@@ -93,7 +95,7 @@ func (d *localDirection) snapshot() *snapshot {
 	// The plans must not change in between. A topic could otherwise appear as neither promoted nor part of a plan.
 	for now.plans != d.plans.List() {
 		now.plans = d.plans.List()
-		now.State = d.env.promotions.State()
+		now.Table = d.env.promotions.Table()
 	}
 	now.gaps = d.env.gaps.Known() // after the promotions, because a gap is stored before them
 	now.mirrored, now.mirroredKnown = d.env.observer.LastTopics()
@@ -101,11 +103,17 @@ func (d *localDirection) snapshot() *snapshot {
 	return now
 }
 
-func (d *localDirection) startLock() *backoff.Mutex { return d.admission.Starting }
-
 func (d *localDirection) gatewaySide() *gateways.Direction { return d.admission }
 
-func (d *localDirection) unmirrored() *unmirroredTopics { return d.onTarget }
+func (d *localDirection) newTopics() *newTopics { return d.created }
+
+func (d *localDirection) listing() *listing { return d.listed }
+
+func (d *localDirection) promoteLock() *backoff.Mutex { return &d.promoting }
+
+func (d *localDirection) store(ctx context.Context, next map[string]topicstate.Transition) error {
+	return d.env.promotions.Put(ctx, topicstate.Change{Transitions: next})
+}
 
 func (d *localDirection) listTopics(ctx context.Context) error {
 	_, err := d.env.observer.Topics(ctx)
@@ -114,25 +122,6 @@ func (d *localDirection) listTopics(ctx context.Context) error {
 
 func (d *localDirection) stop(ctx context.Context, topics []string) error {
 	return d.env.Assignment.Stop(ctx, topics)
-}
-
-func (d *localDirection) topicHistory(ctx context.Context, name string) (TopicHistory, error) {
-	checkpoints, err := d.env.Store.Load(ctx, []route.Partition{{Topic: name}})
-	if err != nil {
-		return TopicHistory{}, fmt.Errorf("load the checkpoint of topic %s: %w", name, err)
-	}
-
-	now := d.snapshot()
-	found := TopicHistory{Checkpointed: len(checkpoints) > 0, Excluded: now.excluded(name)}
-	for source, record := range now.Promoted {
-		switch {
-		case record.Failback == "" && source == name:
-			found.Promoted = true
-		case record.Failback != "" && record.Target == name:
-			found.HandedOver = true
-		}
-	}
-	return found, nil
 }
 
 // seed replaces the checkpoints of stopped topics. inherited is nil unless the topics come from the opposite direction.
@@ -247,17 +236,10 @@ func (d *localDirection) reclaim(
 	return d.env.Configs.Reclaim(ctx, topics)
 }
 
-// resume ends the promotions of topics, and mirrors them from the checkpoints that seed has stored.
+// resume mirrors topics from the checkpoints that seed has stored. Their new state must be stored.
 func (d *localDirection) resume(
 	ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*topicstate.Rebuild,
 ) error {
-	ended := map[string]*topicstate.Promotion{}
-	for name := range partitionCounts {
-		ended[name] = nil
-	}
-	if err := d.env.promotions.Put(ctx, topicstate.Change{Promoted: ended}); err != nil {
-		return err
-	}
 	if err := d.env.Assignment.Resume(ctx, partitionCounts); err != nil {
 		return err
 	}
@@ -274,31 +256,7 @@ func (d *localDirection) followTopics(ctx context.Context) companion.Outcome {
 	return d.env.Companion.Follow(ctx)
 }
 
-// excludeUnmoved keeps the opposite direction from discovering the topics of unpromoted.others.
-func (d *localDirection) excludeUnmoved(ctx context.Context, opposite direction) error {
-	found, err := targetTopics(ctx, d.env, d.env.promotions.State())
-	if err != nil || len(found.others) == 0 {
-		return err
-	}
-	return opposite.stop(ctx, found.others)
-}
-
-// setPatterns stores next if the condition is true. The direction stores no promotion between the check and the write.
-func (d *localDirection) setPatterns(ctx context.Context, next topicstate.Patterns, condition func() bool) error {
-	return d.env.promotions.Update(ctx, func(state *topicstate.State) (change topicstate.Change, _ error) {
-		if state.Patterns != next && condition() {
-			change.Patterns = next
-		}
-		return change, nil
-	})
-}
-
-func (d *localDirection) retire(ctx context.Context, topics []string, endsDiscovery bool) error {
-	if endsDiscovery {
-		if err := d.env.promotions.Put(ctx, topicstate.Change{Patterns: topicstate.PatternsOpposite}); err != nil {
-			return err
-		}
-	}
+func (d *localDirection) retire(ctx context.Context, topics []string) error {
 	if err := d.stop(ctx, topics); err != nil {
 		return err
 	}
@@ -311,10 +269,9 @@ func (d *localDirection) retire(ctx context.Context, topics []string, endsDiscov
 	return d.listTopics(ctx)
 }
 
-// endRebuilds removes the stored rebuilds of some topics. A topic with an interrupted rebuild counts as mirrored, and the
-// leader revokes the retirement of a mirrored topic.
+// endRebuilds removes the stored rebuilds of some topics. A topic with an interrupted rebuild counts as mirrored.
 func (d *localDirection) endRebuilds(ctx context.Context, topics []string) error {
-	return d.env.promotions.Update(ctx, func(now *topicstate.State) (topicstate.Change, error) {
+	return d.env.promotions.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
 		ended := map[string]*topicstate.Rebuild{}
 		for _, name := range topics {
 			if now.RebuildOf(name) != nil {
@@ -457,7 +414,7 @@ func (d *localDirection) findCopies(
 			end = min(end, checkpoint.Translate(intact[p]).Offset)
 		}
 		copies := copyscan.NewMirrored(&checkpoint, active.Of(p).Start, active.Of(p).End, end)
-		part := boundary.CutPartition{Checkpoint: checkpoint, Target: to, Returned: d.env.promotions.State().Returned[p.Topic]}
+		part := boundary.CutPartition{Checkpoint: checkpoint, Target: to, Returned: d.env.promotions.Table().Returned[p.Topic]}
 		isForeign := part.UnreportedForeign(rebuild.Standby.Of(to).Start)
 		copies.ExceptBatch = func(b batch.Batch) bool { return isForeign(b) || elected && part.FollowsCheckpoint(b) }
 		copies.Except = append(copies.Except, foreign[p.Topic]...)

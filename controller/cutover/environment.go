@@ -109,6 +109,23 @@ func (e *environment) directions() directions {
 // syncsGroups reports whether group sync is on. A reload can change that.
 func (e *environment) syncsGroups() bool { return e.Groups != nil && e.Groups.Enabled() }
 
+// forward returns the forward direction of the route, or nil unless this process leads it.
+func (e *environment) forward() direction {
+	if e.Route.Direction == route.Forward {
+		return e.own
+	}
+	opposite, _ := e.opposite()
+	return opposite
+}
+
+// publish implements listing.publish for either direction.
+func (e *environment) publish(ctx context.Context) error {
+	if forward := e.forward(); forward != nil {
+		return forward.listing().publish(ctx)
+	}
+	return nil
+}
+
 // syncGroups runs a round of group sync. It returns nil if group sync is off.
 func (e *environment) syncGroups(ctx context.Context, withSource bool) (synced *groupsync.Status, err error) {
 	if e.syncsGroups() {

@@ -2,9 +2,9 @@ package cutover
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -20,21 +20,20 @@ func facts(current *leader, assigned []string) (promoted []status.Expected, cond
 		conditions = append(conditions, status.CutoverInProgress.OfRoute(running.ID).From(running.Started))
 	}
 	conditions = slices.Concat(conditions, gapConditions(current, own, assigned), env.inspector.Conditions())
-	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.State), rebuildConditions(both, assigned))
+	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.Table), rebuildConditions(both, assigned))
 	conditions = slices.Concat(conditions, env.consumers.conditions(own), companionProblems(both))
 
-	onSource, onTarget := unmirroredConditions(env)
-	conditions = slices.Concat(conditions, onSource, onTarget)
+	if forward := env.forward(); forward != nil { // the reverse direction may be the only one that is listed
+		conditions = append(conditions, forward.newTopics().conditions()...)
+	}
 
 	var outcomes []status.Condition
 	topics := map[status.Code][]string{}
-	selected := remedyTopics(both, current.dropped)
-	for _, promotion := range listPromotions(own.State) {
+	for _, promotion := range listPromotions(own.Table) {
 		if _, stopping := slices.BinarySearch(assigned, promotion.Topic); stopping {
 			continue
 		}
-		outcome := outcomeOf(&promotion, both, env.Route, current.dropped.has(both, promotion.Topic))
-		outcome.RemedyTopics = selected
+		outcome := outcomeOf(&promotion, both, env.Route)
 		outcomes = append(outcomes, outcome)
 		topics[outcome.Code] = append(topics[outcome.Code], promotion.Topic)
 		if outcome.Code != status.FailedBack {
@@ -56,54 +55,33 @@ func facts(current *leader, assigned []string) (promoted []status.Expected, cond
 	return promoted, conditions
 }
 
-// remedyTopics returns the topics that a failback, an undo or a retirement must name, because the command for the whole
-// route would also select retired topics. It returns nil if no topic is retired.
-func remedyTopics(both directions, dropped *droppedTopics) []string {
-	if !both.own.hasRetired() && (both.opposite == nil || !both.opposite.hasRetired()) {
-		return nil
-	}
-	if unsettled := both.own.Unsettled(); len(unsettled) > 0 {
-		return unsettled
-	}
-	stopped := both.own.Select(func(name string) bool {
-		record := both.own.Promoted[name]
-		return record.Retired.IsZero() && (dropped.has(both, name) || !both.handedOver(record))
-	})
-	return slices.Sorted(maps.Keys(stopped))
-}
-
-// reportedAfterRemoval reports whether a gap with a code is still a condition when its topic has left the direction. With
-// target_deleted_records, the source has the records, and the direction cannot rebuild the topic. The gap stays stored, so the
-// condition returns with the topic. The other gaps stay reported, because their records may be lost.
-func reportedAfterRemoval(code status.Code) bool { return code != status.TargetDeletedRecords }
-
-// gapConditions returns the conditions of the known gaps.
+// gapConditions returns the conditions of the known gaps. The gaps of a topic that has left the direction stay stored, so
+// their conditions return with the topic.
 //
 // A retired topic has no gap conditions, because the operator has given up the old source. The dry run of a failback or an
 // undo still stores the gaps that it finds there, and a dry run must not make the route unhealthy.
 func gapConditions(current *leader, own *snapshot, assigned []string) []status.Condition {
-	retiredByOpposite := current.retired.list()
-	return slices.DeleteFunc(current.env.watcher.Conditions(own.State), func(c status.Condition) bool {
+	return slices.DeleteFunc(current.env.watcher.Conditions(own.Table), func(c status.Condition) bool {
 		name := c.Subjects[0]
 		if record := own.Promoted[name]; record != nil {
-			return !record.Retired.IsZero()
+			return record.Phase == topicstate.Retired
 		}
-		hasLeft := own.removed(name) && !slices.Contains(assigned, name)
-		return hasLeft && (!reportedAfterRemoval(c.Code) || retiredByOpposite[name])
+		return own.removed(name) && !slices.Contains(assigned, name)
 	})
 }
 
 // outcomeOf returns what has become of a promoted topic, as a condition of the route.
-func outcomeOf(promotion *Promotion, both directions, of route.Route, dropped bool) status.Condition {
+func outcomeOf(promotion *Promotion, both directions, of route.Route) status.Condition {
 	name := promotion.Topic
 	here := cmdline.Scope{Topics: []string{name}, Route: of.ID().Name}
+	unfinished := both.unfinished(name)
 	switch {
 	case !promotion.Retired.IsZero():
 		return status.Retired.OfRoute("").From(promotion.Retired)
-	case dropped && both.own.Rebuilt(name) != nil:
+	case unfinished && both.own.Rebuilt(name) != nil:
 		return status.FailedOver.OfRoute(fmt.Sprintf("the rebuild of topic %s has ended early, so it is mirrored in "+
 			"neither direction; run `%s`", name, here.Line("failback --rebuild")))
-	case dropped:
+	case unfinished:
 		opposite := cmdline.Scope{Route: of.ID().Name}
 		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but is mirrored in neither direction; "+
 			"if its clients use %s, run `%s`; if no client needs it, run `%s`",
@@ -136,7 +114,6 @@ func (p *Promotion) statuses(outcome status.Condition) []status.Expected {
 		out := &all[i]
 		*out = status.Expected{Source: at.source(), TargetTopic: at.TargetTopic, RecoveryPointSeconds: -1, Measured: &measured}
 		out.Conditions = []status.Condition{outcome.Code.OfPartition(at.source(), outcome.Message).From(outcome.Since)}
-		out.Conditions[0].RemedyTopics = outcome.RemedyTopics
 		if !p.FailedBack && p.Retired.IsZero() && at.Missing < 0 {
 			out.Add(status.StrandedUnknown, "")
 		}

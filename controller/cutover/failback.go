@@ -37,7 +37,7 @@ func failback() *procedure {
 				Name:        "check",
 				Description: "Check that {source} is intact and is no longer written",
 				IfStopped:   NothingChanged,
-				Observe:     anySource(observeForFailback),
+				Observe:     anySource(observePromoted),
 				Checks: []stepFunc{
 					pure(check.Reachable), pure(check.Leaders), checkConsumers, measureTails, decideTopics,
 					checkReversal, checkReplaceable, checkTailsQuiet,
@@ -69,13 +69,12 @@ func failback() *procedure {
 			// checkpoint, and leaves out a topic that the opposite direction has promoted in the meantime.
 			startOppositeStep(),
 		},
-		Select:           selector{Promoted: chooseForFailback, OnTarget: unmirroredForFailback, ReadsOpposite: true},
-		Observe:          anySource(observeForFailback),
-		CheckRoutes:      checkOpposite,
-		Reverses:         true,
-		AddsTargetTopics: true,
-		Texts:            []status.Procedure{status.InFailback},
-		Next:             (*advice).afterFailback,
+		Select:      selector{Promoted: chooseForFailback, KeepsRetired: true, ReadsOpposite: true},
+		Observe:     anySource(observePromoted),
+		CheckRoutes: checkOpposite,
+		Reverses:    true,
+		Texts:       []status.Procedure{status.InFailback},
+		Next:        (*advice).afterFailback,
 	}
 }
 
@@ -97,7 +96,7 @@ func reverseOffsetsStep() step {
 		Description: seedDescription,
 		IfStopped:   "the topics are promoted, and are not mirrored until you run `causeway failback --route ROUTE`",
 		Texts:       []status.Procedure{status.InFailback},
-		Observe:     withOpposite(observeForFailback),
+		Observe:     withOpposite(observePromoted),
 		Rechecks:    []stepFunc{pure(check.SameClusters), pure(check.Leaders), measureTails, checkReversal, checkTailsQuiet},
 		Do:          seedOpposite,
 	}
@@ -127,14 +126,10 @@ func prepareOpposite(ctx context.Context, env *environment, topics map[string]ob
 	if err := env.Topology.Check(ctx, topics); err != nil {
 		return nil, err
 	}
-	if err := env.Topology.Prepare(ctx, topics); err != nil {
+	if err := env.own.listing().prepare(ctx, topics); err != nil {
 		return nil, err
 	}
-	opposite, err := env.awaitOpposite(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return opposite, standbyRetirement{env}.stopPending(ctx)
+	return env.awaitOpposite(ctx)
 }
 
 // withOpposite returns a function that sets attempt.opposite before it observes.
@@ -158,27 +153,16 @@ func anySource(read observeFunc) observeFunc {
 	}
 }
 
-func observeForFailback(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	if err := addTopicsSincePromotion(ctx, env, try); err != nil {
-		return nil, err
-	}
-	return observePromoted(ctx, env, try)
-}
-
-// observePromoted observes promoted topics on both clusters. A topic that was created on the target has no promotion.
+// observePromoted observes promoted topics on both clusters.
 func observePromoted(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	both := env.directions()
-	mayBeCreated := (try.data.WholeRoute || try.procedure.AddsTargetTopics) && both.holdsPatterns()
+	promoted := env.promotions.Table().Promoted
 	topics := try.topics()
 	for name, topic := range topics {
-		switch record := both.own.Promoted[name]; {
-		case record == nil && (mayBeCreated || slices.Contains(try.data.Created, name)):
-			topics[name] = observe.Topic{Target: topic.Target}
-		case record == nil || record.Target != topic.Target || !record.Recorded:
+		record := promoted[name]
+		if record == nil || record.Target != topic.Target || !record.Recorded {
 			return nil, finding.Refusal(try.data.Route, status.NotPromoted, name)
-		default:
-			topics[name] = observe.TopicOf(record)
 		}
+		topics[name] = observe.TopicOf(record)
 	}
 	return env.observer.Logs(ctx, topics, observe.BothClusters)
 }
@@ -292,7 +276,7 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 	if err := try.opposite.seed(ctx, seeds, inherited, replacedTargetsOf(inFull)); err != nil {
 		return err
 	}
-	if extra := extraPartitionSeeds(reversal, both.opposite.State); len(extra) > 0 {
+	if extra := extraPartitionSeeds(reversal, both.opposite.Table); len(extra) > 0 {
 		return try.opposite.storeCheckpoints(ctx, extra, nil)
 	}
 	return nil
@@ -301,7 +285,7 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 // extraPartitionSeeds returns the checkpoints for those partitions of the continuing topics that only one cluster has.
 // They start like new partitions. An interrupted rebuild or a promotion in the opposite direction may have sealed their
 // checkpoints, and only a seed removes a seal.
-func extraPartitionSeeds(reversal *check.Reversal, opposite *topicstate.State) (seeds []offsets.Checkpoint) {
+func extraPartitionSeeds(reversal *check.Reversal, opposite *topicstate.Table) (seeds []offsets.Checkpoint) {
 	continuing := map[route.Partition]bool{}
 	for _, p := range reversal.Partitions {
 		to := reversal.TargetOf(p)
@@ -327,11 +311,21 @@ func startOppositeStep() step {
 		Commits:           true,
 		CancelWhenOverdue: true,
 		Do:                startOpposite,
-		Preview: func(_ context.Context, env *environment, try *attempt) error {
-			try.note(check.PartitionsToAdd(try.observed, env.cfg.AddsPartitions))
-			return nil
-		},
+		Preview:           previewStart,
 	}
+}
+
+// previewStart announces the partitions that the opposite direction adds, and the topics that its discovery will find.
+func previewStart(ctx context.Context, env *environment, try *attempt) error {
+	try.note(check.PartitionsToAdd(try.observed, env.cfg.AddsPartitions))
+	created, err := env.own.newTopics().createdOnTarget(ctx)
+	if err != nil {
+		try.notes.Add(finding.Warns.On(status.TopicsUnknown), err.Error())
+	}
+	for _, name := range slices.Sorted(maps.Keys(created)) {
+		try.notes.AddTopic(finding.Warns.On(status.TopicCreatedOnTarget), name, "")
+	}
+	return nil
 }
 
 // startOpposite lets the opposite direction mirror the topics. If it has promoted them before, that promotion ends.
@@ -355,7 +349,11 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 
 	// The step is repeated after an outage of the target, during which the opposite direction may have failed over.
 	both := env.directions()
-	maps.DeleteFunc(counts, func(target string, _ int32) bool { return both.promotedBack(target, try.Plan.Started) })
+	for name, topic := range try.topics() {
+		if both.movedBack(name) {
+			delete(counts, topic.Target)
+		}
+	}
 	rebuilt := map[string]*topicstate.Rebuild{}
 	for name := range topicsForRebuilder(try.data) {
 		if target := try.data.Topics[name].Target; counts[target] > 0 {
@@ -366,54 +364,51 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 		if err = startMirroring(ctx, opposite, try, counts, rebuilt); err != nil {
 			return err
 		}
-		if err = reconcileDiscovery(ctx, env, true); err != nil {
-			return err
-		}
 		followTopics(ctx, opposite, try)
 		opposite.refreshVerdict(ctx, counts)
 	}
-	return updateShare(ctx, env, opposite)
+	return env.publish(ctx)
 }
 
-// handOver ends this direction's responsibility for the topics, before the opposite direction writes to them.
+// handOver gives the topics to the opposite direction, before that direction writes to them.
 func handOver(ctx context.Context, env *environment, try *attempt, opposite direction) error {
-	state := env.promotions.State()
+	both := env.directions()
 	failedBack := map[string]*topicstate.Promotion{}
-	for name, topic := range try.topics() {
-		if state.Promoted[name] == nil && state.Patterns == topicstate.PatternsHere && !slices.Contains(try.data.Created, name) {
+	for _, name := range try.Names() {
+		if both.own.Promoted[name] == nil {
 			return finding.Refusal(try.data.Route, status.NotPromoted, name)
 		}
-		record := cmp.Or(state.Promoted[name], &topicstate.Promotion{
-			Target:   topic.Target,
-			Kind:     string(try.data.Kind),
-			Plan:     try.Plan.ID,
-			At:       try.Plan.Started,
-			Recorded: true,
-		}).Clone()
+		record := both.own.Promoted[name].Clone()
 		record.Failback = try.Plan.ID
-		record.Retired = time.Time{}
+		record.RetiredAt = time.Time{}
 		record.Rebuilt = nil
 		failedBack[name] = record
 	}
-
-	if err := env.Lineage.DeleteHops(ctx, observe.TargetsOf(try.topics())); err != nil {
+	next, err := both.after(topicstate.Failback, try.topics())
+	if err != nil {
 		return err
 	}
-	if err := env.own.stop(ctx, try.Names()); err != nil {
+
+	if err = env.Lineage.DeleteHops(ctx, observe.TargetsOf(try.topics())); err != nil {
+		return err
+	}
+	if err = env.own.stop(ctx, try.Names()); err != nil {
 		return err
 	}
 	// The opposite direction needs the gateways before it has topics, because its failover cannot read this state.
-	if err := env.registry.HandOver(ctx, opposite.gatewaySide().Registry, (*gateways.View).Moved); err != nil {
+	if err = env.registry.HandOver(ctx, opposite.gatewaySide().Registry, (*gateways.View).Moved); err != nil {
+		return err
+	}
+
+	// The opposite direction's copy comes first. If its cluster is lost now, the topics are still promoted here.
+	if err = opposite.store(ctx, topicstate.Copies(next)); err != nil {
 		return err
 	}
 	// Without this change, the records that the opposite direction writes would count as stranded.
-	if err := env.promotions.Put(ctx, topicstate.Change{Promoted: failedBack}); err != nil {
+	if err = env.promotions.Put(ctx, topicstate.Change{Transitions: next, Promoted: failedBack}); err != nil {
 		return err
 	}
-	if opposite.snapshot().idle() { // a direction is listed before it writes
-		return env.Topology.SetShare(ctx, route.ShareSome)
-	}
-	return nil
+	return env.publish(ctx) // a direction is listed before it writes
 }
 
 // startMirroring prepares the target topics of a direction, and assigns its source topics with the given partition
@@ -431,24 +426,4 @@ func startMirroring(
 		try.found.Add(finding.Warns.On(status.TimestampsNotKept), err.Error())
 	}
 	return in.resume(ctx, counts, rebuilt)
-}
-
-// updateShare makes the route's name select the direction that has work to do, and hides the other one. A direction
-// with gaps stays listed, because `status` and `gaps` read only the listed directions.
-func updateShare(ctx context.Context, env *environment, opposite direction) error {
-	both := directions{own: env.own.snapshot(), opposite: opposite.snapshot(), oppositeExists: true}
-	if env.Route.Direction == route.Reverse {
-		both = both.swapped()
-	}
-	forward := both.needsListing()
-	reverse := both.swapped().needsListing()
-	switch {
-	case !both.own.mirroredKnown || !both.opposite.mirroredKnown, !forward && !reverse:
-		return nil
-	case !reverse && !both.opposite.hasGapsToReport(env.Ignored()):
-		return env.Topology.SetShare(ctx, route.ShareNone)
-	case !forward && !both.own.hasGapsToReport(env.Ignored()):
-		return env.Topology.SetShare(ctx, route.ShareAll)
-	}
-	return env.Topology.SetShare(ctx, route.ShareSome)
 }

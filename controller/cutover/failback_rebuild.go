@@ -2,7 +2,6 @@ package cutover
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -150,15 +149,14 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 		}
 	}
 
-	back, unreadable := oppositePromotions(ctx, env, try)
 	both := env.directions()
 	known.AllPromoted = both.own.mirrorsNothing()
+	// A source that was replaced or has returned empty has no state to read.
+	unread := both.oppositeExists && both.opposite == nil && try.observed.Replacement == nil
 	for name, topic := range rebuilt.Topics {
-		record := try.observed.Promotions.Promoted[name]
-		if unreadable == nil {
-			known.PromotedBack[name] = record != nil && back.Supersedes(record)
-		} else if rebuilt.Deletes(name) { // a source that has returned empty has no state to read
-			try.found.AddTopic(finding.Waits.On(status.PromotionsUnknown), name, unreadable.Error())
+		known.PromotedBack[name] = both.movedBack(name)
+		if unread && rebuilt.Deletes(name) {
+			try.found.AddTopic(finding.Waits.On(status.PromotionsUnknown), name, "the opposite direction has not read its state")
 		}
 		if both.opposite != nil && both.opposite.StoppedByRebuild(topic.OnActive) { // that direction has the settings
 			try.found.AddTopic(finding.Fails.On(status.RebuildInterrupted).UnlessAccepted(), name, "")
@@ -172,27 +170,6 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 	return nil
 }
 
-// oppositePromotions returns the state of the opposite direction, which is empty if there is no such direction.
-func oppositePromotions(ctx context.Context, env *environment, try *attempt) (*topicstate.State, error) {
-	both := env.directions()
-	stored := env.Topology.Reverse()
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-	defer cancel()
-
-	switch {
-	case try.opposite != nil:
-		return try.opposite.snapshot().State, nil
-	case both.opposite != nil:
-		return both.opposite.State, nil
-	case try.observed.Replacement != nil: // the state was lost with the old source
-	case stored.Stored && env.Route.Direction == route.Forward:
-		return env.Topology.ReadReverse(ctx)
-	case both.oppositeExists, stored.Unread && both.own.hasRetiredStandby():
-		return nil, errors.New("this process has not read the state of the opposite direction")
-	}
-	return &topicstate.State{}, nil
-}
-
 // recordForeignOnSource stores the records that applications have written to the source since a failback, as gaps of
 // the opposite direction. That direction may not have found them yet, and a rebuild lists them as stranded. It returns
 // the errors of single source partitions.
@@ -204,7 +181,7 @@ func recordForeignOnSource(
 	for _, name := range rebuild.ToDelete() {
 		target := rebuild.Topics[name].OnActive
 		record := both.own.Promoted[name]
-		if record == nil || record.Failback == "" || both.movedBack(record) {
+		if record == nil || !record.FailedBack() || both.movedBack(name) {
 			continue
 		}
 		for _, p := range rebuild.Standby.Partitions(name) {
@@ -279,17 +256,10 @@ type promotedTopics struct {
 }
 
 func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error {
-	// If the plan ends early, the status must show that these topics are no longer mirrored. This direction reports
-	// that, but is not listed if it has failed back all its topics.
-	if o.env.own.snapshot().idle() {
-		if err := o.env.Topology.SetShare(ctx, route.ShareSome); err != nil {
-			return err
-		}
-	}
-	err := o.env.promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
+	err := o.env.promotions.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
 		begun := map[string]*topicstate.Promotion{}
 		for name := range rebuild.Topics {
-			if record := state.Promoted[name]; record != nil && record.Failback != "" && record.Rebuilt == nil {
+			if record := state.Promoted[name]; record != nil && record.FailedBack() && record.Rebuilt == nil {
 				begun[name] = record.Clone()
 				begun[name].Rebuilt = &topicstate.Definition{ID: rebuild.Standby.Topics[name].ID}
 			}
@@ -297,6 +267,11 @@ func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error 
 		return topicstate.Change{Promoted: begun}, nil
 	})
 	if err != nil {
+		return err
+	}
+
+	// If the plan ends early, this direction must report that these topics are no longer mirrored.
+	if err = o.env.publish(ctx); err != nil {
 		return err
 	}
 
@@ -315,7 +290,7 @@ func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error 
 }
 
 func (o promotedTopics) withDefinitions(
-	state *topicstate.State, definitions map[string]*topicstate.Definition,
+	state *topicstate.Table, definitions map[string]*topicstate.Definition,
 ) (topicstate.Change, error) {
 	changed := map[string]*topicstate.Promotion{}
 	for name, definition := range definitions {

@@ -144,7 +144,7 @@ func lastKnownGroupsStep() step {
 		Description: "Sync the consumer groups from their last known commits",
 		IfStopped:   NothingChanged,
 		Observe:     syncAndObserveTarget,
-		Checks:      []stepFunc{checkSourceLost, checkUnmirrored, flushCompanion},
+		Checks:      []stepFunc{checkSourceLost, flushCompanion},
 		Do:          reportGroups,
 		Preview:     reportGroups,
 	}

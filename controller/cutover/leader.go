@@ -27,21 +27,17 @@ import (
 
 // leader is one term of leadership of a direction. It builds the components, and runs their loops.
 type leader struct {
-	log     hclog.Logger
-	mirror  observe.Mirror
-	env     *environment
-	plans   *plan.Store[planData]
-	engine  *plan.Engine[planData]
-	retired *retiredTopics
-	dropped *droppedTopics
+	log       hclog.Logger
+	mirror    observe.Mirror
+	env       *environment
+	plans     *plan.Store[planData]
+	engine    *plan.Engine[planData]
+	admission admission
 
 	done      <-chan struct{}
 	loaded    chan struct{} // closed when the stored state has been read
 	planEnded chan struct{}
 	starting  backoff.Mutex // allows one start of a plan at a time
-	// tidying keeps plans from starting during background work that may wait for the source. A failover does not take this
-	// lock. Take it before starting.
-	tidying backoff.Mutex
 }
 
 // newLeader returns a term that ends with ctx. active returns the term that may store changes. It does no I/O.
@@ -60,7 +56,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 	created.plans = plan.NewStore[planData](deps.Store, deps.Log, leading)
 	steps := &driver{deps.Log, env, created.plans, created.planEnded}
 	created.engine = plan.NewEngine(cfg.Poll, deps.Log, created.plans, steps)
-	env.promotions = topicstate.NewStore(deps.Store, deps.Route, leading)
+	env.promotions = topicstate.NewStore(deps.Store, leading)
 	env.gaps = gaps.NewTable(deps.Store)
 	env.scanner = copyscan.NewScanner(ctx, deps.Source, deps.Target)
 	starts := gaps.NewStartComparer(env.gaps, &gaps.Expiry{
@@ -78,7 +74,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Store:      deps.Store,
 		Source:     deps.Source,
 		Target:     deps.Target,
-		Promotions: env.promotions.State,
+		Promotions: env.promotions.Table,
 		Gaps:       env.gaps,
 
 		AddsPartitions: cfg.AddsPartitions,
@@ -95,7 +91,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Table:        env.gaps,
 		MirroredBack: func(target string) bool { return env.directions().mirrorsBack(target) },
 	}
-	env.watcher = gaps.NewWatcher(cfg.Poll, gaps.Deps{
+	env.watcher = gaps.NewWatcher(gaps.Deps{
 		Route:           deps.Route,
 		Events:          deps.Events,
 		Observer:        env.observer,
@@ -108,8 +104,6 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		ListedByRebuild: env.scanner.HasListed,
 	})
 
-	created.retired = &retiredTopics{env: env}
-	created.dropped = &droppedTopics{env: env, opposite: deps.Opposite}
 	env.consumers = newConsumerWatcher(env, deps.SyncsGroup)
 
 	env.registry = gateways.New(deps.Store, deps.Route, gateways.Deps{Log: deps.Log, Events: deps.Events, Secret: deps.Secret})
@@ -131,12 +125,12 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Route:      deps.Route,
 		Observer:   env.observer,
 		Inspector:  env.inspector,
-		Promotions: env.promotions.State,
+		Promotions: env.promotions.Table,
 		Groups:     env.lastSync,
 		Ignored:    deps.Ignored,
 		Search:     created.searchStarted,
 	})
-	admission := &gateways.Direction{
+	gatewaySide := &gateways.Direction{
 		Registry: env.registry,
 		Route:    deps.Route,
 		Store:    deps.Store,
@@ -147,9 +141,27 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		env:       env,
 		mirror:    deps.Mirror,
 		plans:     created.plans,
-		admission: admission,
-		onTarget:  &unmirroredTopics{env: env},
+		admission: gatewaySide,
+		created: &newTopics{
+			route:      deps.Route,
+			timeout:    cfg.ReadTimeout,
+			target:     deps.Target.Client,
+			observer:   env.observer,
+			lineage:    deps.Lineage,
+			topology:   deps.Opposite,
+			directions: env.directions,
+			earlier:    offsets.Table[bool]{Store: deps.Store, Name: "topics-before-move"},
+		},
+		listed: &listing{
+			cfg:        cfg,
+			source:     deps.Source.Client,
+			topology:   deps.Opposite,
+			own:        gatewaySide,
+			opposite:   env.opposite,
+			directions: env.directions,
+		},
 	}
+	created.admission = admission{own: env.own, opposite: env.opposite, directions: env.directions, targetName: deps.TargetName}
 	return created
 }
 
@@ -189,7 +201,6 @@ func (l *leader) run(ctx context.Context) error {
 	loops.Go(func() { backoff.Every(ctx, interval, func() { l.readClusterIDs(ctx) }) })
 	loops.Go(func() { backoff.Every(ctx, interval, func() { env.consumers.refresh(ctx) }) })
 	loops.Go(func() { l.watchStandby(ctx) })
-	loops.Go(func() { repeat(ctx, interval, nil, l.checkTargetTopics) })
 	loops.Go(func() { backoff.Every(ctx, rebuildPoll, func() { l.checkRebuilds(ctx) }) })
 	return l.engine.Run(ctx)
 }
@@ -219,8 +230,8 @@ func (l *leader) load(ctx context.Context) error {
 	_ = l.env.watcher.Foreign.LoadProgress(ctx) // a failover does not need it, and watchStandby repeats a failed read
 
 	stored := l.env.own.snapshot()
-	hasHistory := len(stored.plans.All())+len(stored.Promoted)+len(stored.Returned) > 0
-	if hasHistory || stored.Patterns != topicstate.PatternsHere || l.env.Route.Direction == route.Reverse {
+	hasHistory := len(stored.plans.All())+len(stored.Records) > 0
+	if hasHistory || l.env.Route.Direction == route.Reverse {
 		// The first status and the first group sync need the topics. checkPromoted repeats a failed call.
 		_ = l.env.own.listTopics(ctx)
 	}
@@ -231,10 +242,7 @@ func (l *leader) load(ctx context.Context) error {
 // checkPromoted updates what the status shows about the promoted topics.
 func (l *leader) checkPromoted(ctx context.Context) {
 	// The parts are independent, so all run even if one fails.
-	parts := []func(context.Context) error{
-		l.env.own.listTopics, l.env.gaps.Read, l.tidyRetirement, l.tidyDiscovery, l.tidyDirections,
-		l.env.watcher.CheckSource, l.retired.rediscover, l.dropped.refresh,
-	}
+	parts := []func(context.Context) error{l.env.own.listTopics, l.env.gaps.Read, l.updateListing, l.env.watcher.CheckSource}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
 			l.log.Debug("failed to check the promoted topics; retrying", "error", err)
@@ -273,13 +281,6 @@ func (l *leader) searchStarted(ctx context.Context, observed *observe.Observatio
 	}
 }
 
-func (l *leader) checkTargetTopics(ctx context.Context) {
-	l.env.own.unmirrored().rememberSource()
-	if err := l.env.own.unmirrored().refresh(ctx); err != nil {
-		l.log.Debug("failed to check the target for topics that are not mirrored; retrying", "error", err)
-	}
-}
-
 // readClusterIDs updates the cluster IDs that the gateways get. The status reports a failure with another condition.
 func (l *leader) readClusterIDs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.env.cfg.ReadTimeout)
@@ -307,183 +308,12 @@ func (l *leader) limitHolds(ctx context.Context) {
 	}
 }
 
-// tidyRetirement completes a retirement when the old cluster returns, and repeats it after the restore of a backup.
-func (l *leader) tidyRetirement(ctx context.Context) error {
-	env := l.env
-	if env.Route.Direction == route.Reverse || env.cfg.ReadOnly {
+// updateListing publishes the changes that no step has made, such as the removal of a direction's last topic.
+func (l *leader) updateListing(ctx context.Context) error {
+	if l.env.Route.Direction == route.Reverse {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-	defer cancel()
-
-	ending := standbyRetirement{env}
-	if !ending.outdated(ctx) {
-		return nil
-	}
-	if err := l.tidying.Lock(ctx); err != nil { // no failback may start in the meantime
-		return err
-	}
-	defer l.tidying.Unlock()
-	if len(l.plans.List().Running()) > 0 {
-		return nil
-	}
-	return ending.tidy(ctx)
-}
-
-// tidyDiscovery moves discovery if no plan has done so, because a cluster was unavailable, the plan has ended early, or no
-// direction mirrored a topic at that time. The forward direction does this for both directions.
-func (l *leader) tidyDiscovery(ctx context.Context) error {
-	env := l.env
-	next, due := env.directions().nextDiscoverer(false)
-	if !due || env.Route.Direction == route.Reverse || env.cfg.ReadOnly {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-	defer cancel()
-	if _, err := env.Source.Client.Brokers(ctx); err != nil { // a cluster that is switched off must not delay a retirement
-		return err
-	}
-
-	if err := l.tidying.Lock(ctx); err != nil {
-		return err
-	}
-	defer l.tidying.Unlock()
-	if env.directions().hasRunningPlan() { // a promote ends discovery before it stores its promotions
-		return nil
-	}
-	if err := followRemainingTopics(ctx, env); err != nil {
-		return err
-	}
-
-	discoverer := env.own
-	if next == route.Reverse {
-		discoverer, _ = env.opposite()
-	}
-	if discoverer != nil && discoverer.snapshot().Patterns == topicstate.PatternsHere {
-		discoverer.refreshVerdict(ctx, nil)
-	}
-	return nil
-}
-
-// tidyDirections updates the listing after changes other than a failback. It also removes a reverse direction that has
-// returned all topics, so that a round trip leaves the deployment as it was.
-func (l *leader) tidyDirections(ctx context.Context) error {
-	env := l.env
-	reverse, _ := env.opposite()
-	if reverse == nil || env.Route.Direction == route.Reverse || env.cfg.ReadOnly {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-	defer cancel()
-	own := env.own.snapshot()
-	back := reverse.snapshot()
-	if len(own.plans.Running())+len(back.plans.Running()) > 0 {
-		return nil
-	}
-	if env.directions().retiredByOpposite() {
-		return followRetirement(ctx, env)
-	}
-	failedBack := own.Select(func(name string) bool { return own.Promoted[name].Failback != "" })
-	// Only the reverse direction can report and finish its interrupted rebuild, and it has the settings of the deleted topic.
-	fromReverse := directions{own: back, opposite: own, oppositeExists: true}
-	if len(failedBack) > 0 || fromReverse.needsListing() {
-		return updateShare(ctx, env, reverse)
-	}
-
-	keep, err := hasRemovedTopic(ctx, env, reverse)
-	if err != nil {
-		return err
-	}
-	if outcome := reverse.followTopics(ctx); len(outcome.Warnings) > 0 { // only that direction can finish the change
-		keep = true
-	}
-
-	// The writes below wait for the source, so a failover of this direction may start in the meantime, except during
-	// takeGateways. No other plan may start in either direction.
-	if err := l.tidying.Lock(ctx); err != nil {
-		return err
-	}
-	defer l.tidying.Unlock()
-	if err := reverse.startLock().Lock(ctx); err != nil {
-		return err
-	}
-	defer reverse.startLock().Unlock()
-	_, handsOverDiscovery := env.directions().nextDiscoverer(false)
-	if env.own.snapshot().changedSince(own) || reverse.snapshot().changedSince(back) {
-		return nil
-	}
-
-	if !env.registry.View().Owned() { // the last topics have left the reverse direction without a failback
-		if err := l.takeGateways(ctx, reverse); err != nil {
-			return err
-		}
-	}
-	if keep || handsOverDiscovery {
-		return updateShare(ctx, env, reverse)
-	}
-	return env.Topology.RemoveReverse(ctx)
-}
-
-// followRetirement makes a forward direction that has lost its state idle and unlisted again. It would otherwise copy new
-// topics to the cluster that was given up. The reverse direction must stay, because only its state has the retirement.
-func followRetirement(ctx context.Context, env *environment) error {
-	stillDue := func() bool {
-		both := env.directions()
-		return both.retiredByOpposite() && !both.hasRunningPlan()
-	}
-	if err := env.own.setPatterns(ctx, topicstate.PatternsOpposite, stillDue); err != nil || !stillDue() {
-		return err
-	}
-	return env.Topology.SetShare(ctx, route.ShareAll)
-}
-
-// takeGateways makes this direction the owner of the gateways. Even a failover must wait for that. Neither direction owns
-// the gateways between the two writes, so a plan would neither move their clients nor report them.
-func (l *leader) takeGateways(ctx context.Context, reverse direction) error {
-	if _, err := l.env.Source.Client.Brokers(ctx); err != nil { // a source that is already lost must not delay a failover
-		return err
-	}
-	if err := l.starting.Lock(ctx); err != nil {
-		return err
-	}
-	defer l.starting.Unlock()
-	if len(l.plans.List().Running()) > 0 {
-		return errors.New("cannot take over the gateways while a cutover is running")
-	}
-	return reverse.gatewaySide().Registry.HandOver(ctx, l.env.registry, func(*gateways.View) bool { return true })
-}
-
-// hasRemovedTopic reports whether an operator has removed a topic that only the reverse direction has ever mirrored, and
-// that still exists. Its clients use the target. Without that direction, adding the topic again would copy the standby's
-// records to the active cluster.
-func hasRemovedTopic(ctx context.Context, env *environment, reverse direction) (bool, error) {
-	sources, err := selectedOnTarget(ctx, env)
-	if err != nil {
-		return false, err
-	}
-
-	back := reverse.snapshot()
-	promoted := env.promotions.State().Promoted
-	for target, source := range sources {
-		retired := promoted[source] != nil && promoted[source].StandbyRetired()
-		// The topic need not be excluded. `topics add` ends the exclusion before the snapshot lists the topic as mirrored, and
-		// the direction must not be removed in between.
-		if source == "" || retired || back.Promoted[target] != nil {
-			continue
-		}
-		inReverse, err := reverse.topicHistory(ctx, target)
-		if err != nil {
-			return false, err
-		}
-		inForward, err := env.own.topicHistory(ctx, source)
-		if err != nil {
-			return false, err
-		}
-		if inReverse.Checkpointed && !inForward.Checkpointed {
-			return true, nil
-		}
-	}
-	return false, nil
+	return l.env.own.listing().settle(ctx, "")
 }
 
 func (l *leader) cancel(ctx context.Context, id, reason string) (Plan, error) {
@@ -567,6 +397,6 @@ func (c gatewayCutovers) WithoutGateways() string {
 // LostPromotions implements gateways.Cutovers.
 func (c gatewayCutovers) LostPromotions(ctx context.Context, allRoutes bool) ([]string, error) {
 	listed, err := c.env.Lineage.SelectedPromoted(ctx, allRoutes)
-	stored := c.env.promotions.State().Promoted
+	stored := c.env.promotions.Table().Promoted
 	return slices.DeleteFunc(listed, func(name string) bool { return stored[name] != nil }), err
 }

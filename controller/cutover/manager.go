@@ -198,7 +198,7 @@ func (m *Manager) Placement(ctx context.Context, discover bool) (Placement, erro
 	}
 
 	var discoveryErr error
-	if discover && current.env.promotions.State().Patterns == topicstate.PatternsHere {
+	if discover {
 		discoveryErr = current.env.observer.Discover(ctx)
 	}
 	if err = current.env.own.listTopics(ctx); err != nil {
@@ -211,36 +211,34 @@ func (m *Manager) Placement(ctx context.Context, discover bool) (Placement, erro
 	}
 
 	placement := placementOf(current.env.own.snapshot(), lost, m.deps.Route.Direction)
-	onTarget := current.env.own.unmirrored()
-	if discover {
-		if err := onTarget.refresh(ctx); err != nil {
-			placement.UnmirroredError = err.Error()
-		}
-	}
-	unmirrored := onTarget.list()
-	for _, name := range slices.Sorted(maps.Keys(unmirrored)) {
-		topic := PlacedTopic{Topic: name, TargetTopic: unmirrored[name].Target, Stage: StagePromoted}
-		placement.Unmirrored = append(placement.Unmirrored, topic)
-	}
 	if discoveryErr != nil { // a promote can be repeated after its source was shut down
 		placement.DiscoveryError = discoveryErr.Error()
 	}
 	return placement, nil
 }
 
-// TopicHistory returns what the direction has stored about a topic name.
+// TopicHistory returns which direction has a topic name, as far as this direction knows.
 func (m *Manager) TopicHistory(ctx context.Context, name string) (TopicHistory, error) {
 	current, err := m.leading(ctx)
 	if err != nil {
 		return TopicHistory{}, err
 	}
-	return current.env.own.topicHistory(ctx, name)
+	own := current.env.own.snapshot()
+	if found, recorded := historyOf(own, name); recorded || own.direction == route.Reverse {
+		return found, nil
+	}
+
+	checkpoints, err := m.deps.Store.Load(ctx, []route.Partition{{Topic: name}})
+	if err != nil {
+		return TopicHistory{}, fmt.Errorf("load the checkpoint of topic %s: %w", name, err)
+	}
+	return TopicHistory{Known: len(checkpoints) > 0 || own.excluded(name)}, nil
 }
 
 // Promotions lists the promoted topics, sorted. It does no I/O, and returns false until the leader has read them.
 func (m *Manager) Promotions() ([]Promotion, bool) {
 	if current := m.loaded(); current != nil {
-		return listPromotions(current.env.promotions.State()), true
+		return listPromotions(current.env.promotions.Table()), true
 	}
 	return nil, false
 }
@@ -252,7 +250,7 @@ func (m *Manager) DescribePromotions(ctx context.Context) ([]Promotion, error) {
 		return nil, err
 	}
 
-	all := listPromotions(current.env.promotions.State())
+	all := listPromotions(current.env.promotions.Table())
 	var failedBack []string
 	for i := range all {
 		if all[i].FailedBack {
@@ -389,26 +387,15 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 	return rules, nil
 }
 
-// Activity states what a direction still does with its source.
-type Activity struct {
-	// Discovers is false after a cutover of the whole route, and while it is unknown whether there was one. Discovery must
-	// then add no standby topic.
-	Discovers bool
-	// Ended is true if the direction also copies no topic. The source then has no more influence on the target.
-	Ended bool
-	// Idle is true if the direction also has no promoted topic to watch. It then does not contact the source.
-	Idle bool
-}
-
 // Activity returns what the direction still does. It waits until the promoted topics have been read.
-func (m *Manager) Activity(ctx context.Context) (Activity, error) {
+func (m *Manager) Activity(ctx context.Context) (route.Activity, error) {
 	current, err := m.leading(ctx)
 	if err != nil {
-		return Activity{}, err
+		return route.Activity{}, err
 	}
 	both := current.env.directions()
-	discovers := both.own.Patterns == topicstate.PatternsHere && !both.stateMayBeLost()
-	return Activity{Discovers: discovers, Ended: both.own.copiesNothing(), Idle: both.own.idle()}, nil
+	hasAll := both.own.direction == route.Forward || both.opposite != nil && both.opposite.idle() && !both.own.ended()
+	return route.Activity{Ended: both.own.copiesNothing(), Idle: both.own.idle(), Partial: !hasAll}, nil
 }
 
 // Usage lists the topics again, and returns where their applications are, for Deps.Companion.
@@ -440,13 +427,38 @@ func (m *Manager) Resuming() map[string]bool {
 	return nil
 }
 
-// Retired returns the source topics that the opposite direction is known to have retired. It does no I/O. The caller
-// must not change the result.
-func (m *Manager) Retired() map[string]bool {
-	if current := m.active(); current != nil {
-		return current.retired.list()
+// Discovered returns those of the selected source topics that the direction must add, and stores their records.
+func (m *Manager) Discovered(ctx context.Context, found []string) ([]string, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	return current.admission.discovered(ctx, found)
+}
+
+// Adding stores the record of a source topic that an operator is about to add.
+func (m *Manager) Adding(ctx context.Context, topic string) error {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return err
+	}
+	return current.admission.record(ctx, []string{topic})
+}
+
+// Added lists the direction in the status of the route, after it has got new topics. The leader repeats that after an error.
+func (m *Manager) Added(ctx context.Context) {
+	current := m.loaded()
+	if current == nil {
+		return
+	}
+	if _, exists := current.env.opposite(); !exists && len(current.env.promotions.Table().Records) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.ReadTimeout)
+	defer cancel()
+	if current.env.own.listTopics(ctx) == nil {
+		_ = current.env.publish(ctx)
+	}
 }
 
 // MirroredBack reports whether the opposite direction is known to mirror a target topic. It does no I/O.
@@ -455,15 +467,30 @@ func (m *Manager) MirroredBack(target string) bool {
 	return current != nil && current.env.directions().mirrorsBack(target)
 }
 
-// OppositeHas reports whether the opposite direction is known to mirror a target topic, to have promoted it last, or to
-// be failing it back. Only a cutover may then give the topic to this direction. It does no I/O.
-func (m *Manager) OppositeHas(target string) bool {
+// OppositeHas reports whether the opposite direction is known to mirror a source topic's copy, or to have a newer record that
+// stops the topic. Only a cutover may then give the topic to this direction. It does no I/O.
+func (m *Manager) OppositeHas(topic string) bool {
 	current := m.loaded()
 	if current == nil {
 		return false
 	}
 	both := current.env.directions()
-	return both.mirrorsBack(target) || both.promotedBack(target, time.Time{}) || both.aboutToReceive(target)
+	if state := both.stateOf(topic); state.Phase != topicstate.None {
+		return state.Stopped()
+	}
+	return both.mirrorsBack(m.deps.TargetName(topic))
+}
+
+// RetiredByOpposite returns those of the topics that the opposite direction has retired. It does no I/O.
+func (m *Manager) RetiredByOpposite(topics []string) []string {
+	current := m.loaded()
+	if current == nil {
+		return nil
+	}
+	both := current.env.directions()
+	return slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
+		return !both.stateOf(name).Is(topicstate.Source, topicstate.Retired)
+	})
 }
 
 // OppositeCopiesTo reports whether a source topic is known to be the copy of a copy-only topic of the opposite direction.
@@ -495,5 +522,5 @@ func (m *Manager) RestoreDocuments(
 	if err = current.restore(ctx, maps.Clone(saved), listed); err != nil {
 		return nil, fmt.Errorf("restore the promotions and the other tables: %w", err)
 	}
-	return func(topic string) bool { return current.env.promotions.State().Promoted[topic] != nil }, nil
+	return func(topic string) bool { return current.env.promotions.Table().Promoted[topic] != nil }, nil
 }

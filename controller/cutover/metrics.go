@@ -39,7 +39,7 @@ func newCollector(of route.Route, leading func() *leader) prometheus.CollectorFu
 			out <- prometheus.MustNewConstMetric(registered, prometheus.GaugeValue, counts[state], state)
 		}
 
-		all := slices.DeleteFunc(listPromotions(now.State), func(p Promotion) bool { return p.FailedBack })
+		all := slices.DeleteFunc(listPromotions(now.Table), func(p Promotion) bool { return p.FailedBack })
 		out <- prometheus.MustNewConstMetric(running, prometheus.GaugeValue, float64(min(1, len(now.plans.Running()))))
 		out <- prometheus.MustNewConstMetric(promoted, prometheus.GaugeValue, float64(len(all)))
 		for i := range all {

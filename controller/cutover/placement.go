@@ -15,10 +15,6 @@ import (
 // combines the placements of both directions.
 type Placement struct {
 	Topics []PlacedTopic `json:"topics"` // sorted
-	// Unmirrored lists the new topics that only the target has, sorted. Their stage is StagePromoted.
-	Unmirrored []PlacedTopic `json:"unmirrored,omitempty"`
-	// UnmirroredError is like DiscoveryError, for Unmirrored.
-	UnmirroredError string `json:"unmirrored_error,omitempty"`
 	// DiscoveryError is why a requested discovery has failed. Topics may then lack a new topic.
 	DiscoveryError string `json:"discovery_error,omitempty"`
 }
@@ -55,16 +51,32 @@ type PlanRef struct {
 	Direction route.Direction `json:"direction"`
 }
 
-// TopicHistory is what one direction has stored about a topic name. It outlasts the removal of the topic.
+// TopicHistory says which direction has a topic name, according to one direction. It outlasts the removal of the topic.
 type TopicHistory struct {
-	// Promoted is true if the direction has promoted the source topic, and has not failed it back.
-	Promoted bool `json:"promoted"`
-	// HandedOver is true if a failback has made the name a source topic of the opposite direction.
-	HandedOver bool `json:"handed_over"`
-	// Checkpointed is true if the direction has a checkpoint for the first partition of the source topic.
-	Checkpointed bool `json:"checkpointed"`
-	// Excluded is true if an operator or a cutover has excluded the source topic from discovery.
-	Excluded bool `json:"excluded"`
+	Known bool `json:"known"`
+	// Direction mirrors the topic, has mirrored it last, or has promoted it.
+	Direction route.Direction `json:"direction"`
+	// Generation is that of the topic's record. The response with the higher generation is right.
+	Generation int64 `json:"generation"`
+}
+
+// historyOf returns the history of a name that a direction has a record for, on either of its clusters.
+func historyOf(of *snapshot, name string) (found TopicHistory, recorded bool) {
+	record := of.Records[name]
+	for _, other := range of.Records {
+		if record.Phase == topicstate.None && other.Target == name {
+			record = other
+		}
+	}
+	if record.Phase == topicstate.None {
+		return found, false
+	}
+
+	found = TopicHistory{Known: true, Direction: of.direction, Generation: record.Generation}
+	if record.Is(topicstate.Target, topicstate.Mirrored) {
+		found.Direction = route.ID{Direction: of.direction}.Opposite().Direction
+	}
+	return found, true
 }
 
 // placementOf returns the placement of a direction. lost has the topics whose promotion only the lineage records show.
@@ -108,13 +120,14 @@ func placementOf(now *snapshot, lost map[string]observe.Topic, own route.Directi
 }
 
 func stageOf(record *topicstate.Promotion) Stage {
-	switch {
-	case !record.Retired.IsZero():
+	switch record.Phase {
+	case topicstate.Promoted:
+		return StagePromoted
+	case topicstate.Retired:
 		return StageRetired
-	case record.Failback != "":
+	default:
 		return StageFailedBack
 	}
-	return StagePromoted
 }
 
 func latestPlan(plans []*storedPlan, topic *PlacedTopic, own route.Direction) PlanRef {

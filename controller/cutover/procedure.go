@@ -64,9 +64,6 @@ type procedure struct {
 
 	// Reverses is true if the opposite direction mirrors the topics afterwards.
 	Reverses bool
-	// AddsTargetTopics is true if a plan for some topics can also have topics that were created on the target.
-	AddsTargetTopics bool
-
 	// Texts selects the catalogue's texts for the findings.
 	Texts []status.Procedure
 	// Next returns what the operator should do after the plan (Plan.Next).

@@ -198,7 +198,7 @@ func groupsStep() step {
 		IfStopped:   NothingChanged,
 		Observe:     syncAndObserve,
 		Rechecks:    []stepFunc{pure(check.Drained), checkQuiet}, // a producer may have started again
-		Checks:      []stepFunc{checkDiscovered, checkUnmirrored, checkGroups, checkCompanion, recheckLimits},
+		Checks:      []stepFunc{checkDiscovered, checkGroups, checkCompanion, recheckLimits},
 		Do:          reportGroups,
 		Preview:     reportGroups,
 	}
@@ -246,13 +246,7 @@ func stopStep() step {
 
 // stopTopics stores the promotions before it stops the topics, so that a stopped topic cannot be added again.
 func stopTopics(ctx context.Context, env *environment, try *attempt) error {
-	if err := endDiscovery(ctx, env.promotions, try.data); err != nil {
-		return err
-	}
-
-	env.own.unmirrored().beforePromotion(ctx, try)
-
-	promoted := env.promotions.State().Promoted
+	promoted := env.promotions.Table().Promoted
 	topics := try.topics()
 	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return promoted[name] != nil })
 	if len(topics) > 0 {
@@ -268,15 +262,16 @@ func stopTopics(ctx context.Context, env *environment, try *attempt) error {
 			record.Plan = try.Plan.ID
 			record.At = now
 		}
-		if err := env.promotions.Put(ctx, topicstate.Change{Promoted: records}); err != nil {
+		next, err := env.directions().after(topicstate.Promote, observed.Topics)
+		if err != nil {
+			return err
+		}
+		if err := env.promotions.Put(ctx, topicstate.Change{Transitions: next, Promoted: records}); err != nil {
 			return err
 		}
 	}
 	if env.syncsGroups() && !try.data.knowsGroups() { // a long round would continue to commit offsets in the promoted topics
 		env.Groups.Restart()
-	}
-	if err := endDiscoveryAfterLast(ctx, env); err != nil {
-		return err
 	}
 	return env.Assignment.Stop(ctx, try.Names())
 }
@@ -305,7 +300,7 @@ func observeStopped(ctx context.Context, env *environment, try *attempt) (*obser
 		}
 	}
 
-	promoted := env.promotions.State().Promoted
+	promoted := env.promotions.Table().Promoted
 	topics := try.topics()
 	for name, topic := range topics {
 		if promoted[name] == nil || promoted[name].Target != topic.Target { // a stored plan must not touch other topics
@@ -432,7 +427,7 @@ func storeEndings(
 ) error {
 	records := map[string]*topicstate.Promotion{}
 	for _, name := range observed.Names() {
-		records[name] = store.State().Promoted[name].Clone()
+		records[name] = store.Table().Promoted[name].Clone()
 		records[name].Recorded = true
 	}
 	foreign := map[string][]offsets.Gap{}
@@ -474,7 +469,7 @@ func reportOffsets(ctx context.Context, env *environment, try *attempt, observed
 		proven = measured.Boundaries
 	}
 
-	promoted := env.promotions.State().Select(observed.Selects)
+	promoted := env.promotions.Table().Select(observed.Selects)
 	try.data.setPartitions(promoted, observed.WithGaps(env.gaps.Known()))
 	try.add(check.Gaps(observed.WithGaps(env.gaps.Known()), finding.Warns))
 	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven})

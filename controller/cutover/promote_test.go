@@ -47,11 +47,13 @@ func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
 		promoted[name] = &topicstate.Promotion{Target: name, Partitions: make([]topicstate.Offsets, 1)}
 		data.Topics[name] = observe.TopicOf(promoted[name])
 	}
-	require.NoError(t, env.promotions.Put(ctx, topicstate.Change{Promoted: promoted}))
+	next, err := env.directions().after(topicstate.Promote, data.Topics)
+	require.NoError(t, err)
+	require.NoError(t, env.promotions.Put(ctx, topicstate.Change{Transitions: next, Promoted: promoted}))
 
 	try := newAttempt(env, &plan.Attempt[planData]{Plan: plan.New(data, names), Step: data.Steps()[0]}, nil)
 	require.NoError(t, recordStep(recordOffsets).run(ctx, env, try))
 	require.Equal(t, map[string]bool{"bills": true}, try.delayed())
-	require.True(t, env.promotions.State().Promoted["orders"].Recorded)
-	require.False(t, env.promotions.State().Promoted["bills"].Recorded)
+	require.True(t, env.promotions.Table().Promoted["orders"].Recorded)
+	require.False(t, env.promotions.Table().Promoted["bills"].Recorded)
 }

@@ -62,7 +62,6 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 	limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
 	defer cancel()
 	checks.Go(func() { _ = env.observer.Discover(ctx) })
-	checks.Go(func() { _ = refreshUnmirrored(ctx, env) })
 	checks.Go(func() { env.registry.AwaitSurvey(limited) })
 	if env.Inventory != nil && len(topics) > 0 {
 		checks.Go(func() {

@@ -300,7 +300,7 @@ type mirroredTopics struct {
 
 // stop does not seal the checkpoints, so that an operator can continue the old copy if the plan ends before the deletion.
 func (m mirroredTopics) stop(ctx context.Context, rebuild *check.Rebuild) error {
-	err := m.env.promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
+	err := m.env.promotions.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
 		begun := map[string]*topicstate.Rebuild{}
 		for name, topic := range rebuild.Topics {
 			if !state.StoppedByRebuild(name) {
@@ -320,7 +320,7 @@ func (m mirroredTopics) stop(ctx context.Context, rebuild *check.Rebuild) error 
 }
 
 func (mirroredTopics) withDefinitions(
-	state *topicstate.State, definitions map[string]*topicstate.Definition,
+	state *topicstate.Table, definitions map[string]*topicstate.Definition,
 ) (topicstate.Change, error) {
 	changed := map[string]*topicstate.Rebuild{}
 	for name, definition := range definitions {

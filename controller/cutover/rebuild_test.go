@@ -372,9 +372,9 @@ func TestRepeatedRebuildKeepsChangesToTheNewTopic(t *testing.T) {
 				}
 			})
 			a.pair.forward.wrote = func() {
-				stored, err := topicstate.Read(t.Context(), a.pair.forward, route.Route{})
-				require.NoError(t, err)
-				if saved := stored.Rebuilt("orders"); test.empty && saved != nil && !saved.Created.IsZero() {
+				stored := topicstate.NewStore(a.pair.forward, nil)
+				require.NoError(t, stored.Load(t.Context()))
+				if saved := stored.Table().Rebuilt("orders"); test.empty && saved != nil && !saved.Created.IsZero() {
 					a.pair.kill()
 				}
 			}

@@ -47,7 +47,7 @@ func (w rebuildWatcher) update(ctx context.Context) error {
 			changed[name] = &topicstate.Rebuild{Target: rebuild.Target, Ends: rebuild.Ends}
 		}
 	}
-	return w.env.promotions.Update(ctx, func(now *topicstate.State) (topicstate.Change, error) {
+	return w.env.promotions.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
 		maps.DeleteFunc(changed, func(name string, _ *topicstate.Rebuild) bool {
 			return now.Rebuilds[name] != before.Rebuilds[name] || w.env.own.snapshot().plans.Busy(name)
 		})
@@ -58,7 +58,7 @@ func (w rebuildWatcher) update(ctx context.Context) error {
 // abandon implements Manager.AbandonRebuild.
 func (w rebuildWatcher) abandon(ctx context.Context, name string) (bool, error) {
 	interrupted := false
-	err := w.env.promotions.Update(ctx, func(now *topicstate.State) (topicstate.Change, error) {
+	err := w.env.promotions.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
 		interrupted = now.StoppedByRebuild(name) && !w.env.own.snapshot().plans.Busy(name)
 		if !interrupted {
 			return topicstate.Change{}, nil

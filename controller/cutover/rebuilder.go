@@ -43,7 +43,7 @@ type rebuildOwner interface {
 	// stop returns nil when no worker writes to the topics on the standby.
 	stop(ctx context.Context, rebuild *check.Rebuild) error
 	// withDefinitions returns the change that stores check.RebuiltTopic.Saved.
-	withDefinitions(state *topicstate.State, definitions map[string]*topicstate.Definition) (topicstate.Change, error)
+	withDefinitions(state *topicstate.Table, definitions map[string]*topicstate.Definition) (topicstate.Change, error)
 	// mirrored describes the mirrored records, apart from the known gaps, by partition of the standby.
 	mirrored(ctx context.Context, rebuild *check.Rebuild) (map[route.Partition]copyscan.Mirrored, error)
 }
@@ -439,7 +439,7 @@ func (r *rebuilder) saveDefinitions(
 }
 
 func (r *rebuilder) storeDefinitions(ctx context.Context, all map[string]*topicstate.Definition) error {
-	return r.env.promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
+	return r.env.promotions.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
 		return r.owner.withDefinitions(state, all)
 	})
 }

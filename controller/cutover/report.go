@@ -342,6 +342,8 @@ type Promotion struct {
 	Kind        Kind      `json:"kind"` // Promote or Failover
 	Plan        string    `json:"plan"` // the ID of the plan
 	At          time.Time `json:"at"`
+	// Generation grows with each cutover of the topic.
+	Generation int64 `json:"generation"`
 	// FailedBack is true if a failback has handed the topic to the opposite direction.
 	FailedBack bool `json:"failed_back"`
 	// Retired is when an operator declared the move final. It is zero otherwise.
@@ -359,7 +361,7 @@ type Promotion struct {
 }
 
 // listPromotions lists the promoted topics, sorted.
-func listPromotions(state *topicstate.State) []Promotion {
+func listPromotions(state *topicstate.Table) []Promotion {
 	all := make([]Promotion, 0, len(state.Promoted))
 	for _, name := range slices.Sorted(maps.Keys(state.Promoted)) {
 		record := state.Promoted[name]
@@ -372,8 +374,9 @@ func listPromotions(state *topicstate.State) []Promotion {
 			Kind:        Kind(record.Kind),
 			Plan:        record.Plan,
 			At:          record.At,
+			Generation:  record.Generation,
 			FailedBack:  stageOf(record) == StageFailedBack,
-			Retired:     record.Retired,
+			Retired:     record.RetiredAt,
 			Stranded:    totals.Missing,
 			Partitions:  parts,
 			written:     record.Written(),

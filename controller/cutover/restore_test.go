@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
@@ -24,11 +25,11 @@ func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	plans := plan.NewStore[planData](saved, hclog.NewNullLogger(), func() bool { return true })
 	require.NoError(t, plans.Put(t.Context(), finished))
 	require.NoError(t, plans.Put(t.Context(), running))
-	changePromotion(t, saved, func(record *topicstate.Promotion) { *record = topicstate.Promotion{Target: "orders", Plan: "1"} })
+	storePromotion(t, saved, &topicstate.Promotion{Plan: "1"})
 	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	deps := Deps{Store: store, Log: hclog.NewNullLogger(), Selection: &fakeRoute{}}
+	deps := Deps{Store: store, Log: hclog.NewNullLogger(), Selection: &fakeRoute{}, Source: &boundary.Cluster{}, Target: &boundary.Cluster{}}
 	current := newLeader(t.Context(), DefaultConfig(), deps, nil)
 
 	require.NoError(t, current.restore(t.Context(), saved, nil))

@@ -4,23 +4,19 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
-	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // retire declares the move of promoted topics final, and gives up the source. It moves no topic, and it does not need the
-// source. If the topics are mirrored back, standbyRetirement stops the reverse direction.
+// source. Only a failback or an undo ends a retirement.
 func retire() *procedure {
 	return &procedure{
 		Steps: []step{
@@ -35,35 +31,13 @@ func retire() *procedure {
 			},
 		},
 		Select: selector{
-			Promoted: chooseForRetire, OnTarget: discoveredByReverse, BeforeFailback: true, NotInPromotion: true,
+			Promoted: chooseForRetire, SkipsDiscovery: true, BeforeFailback: true, NotInPromotion: true,
 		},
 		Observe:       observePromoted,
 		KeepsForecast: true,
 		Texts:         []status.Procedure{status.InRetire},
 		Next:          (*advice).afterRetire,
 	}
-}
-
-// discoveredByReverse is selector.OnTarget for a retirement. It returns the topics that only the reverse direction has
-// mirrored. If that direction cannot be read, they follow from the topics of the target.
-func discoveredByReverse(ctx context.Context, env *environment, _ []string) (map[string]observe.Topic, error) {
-	topics := map[string]observe.Topic{}
-	switch reverse, _ := env.opposite(); {
-	case env.Route.Direction == route.Reverse:
-	case reverse != nil:
-		limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-		defer cancel()
-		_ = reverse.listTopics(limited) // its cluster may just have been switched off
-		both := env.directions()
-		for target, topic := range reverse.snapshot().mirrored {
-			if both.mirrorsBack(target) && both.own.Promoted[topic.Target] == nil {
-				topics[topic.Target] = observe.Topic{Target: target}
-			}
-		}
-	case env.promotions.State().Patterns == topicstate.PatternsOpposite:
-		return env.own.unmirrored().candidates(ctx)
-	}
-	return topics, nil
 }
 
 // previewRetire lists what the source has or may have, and sets the report.
@@ -84,15 +58,7 @@ func previewRetire(ctx context.Context, env *environment, try *attempt) error {
 	try.add(check.Gaps(measured.WithGaps(known), finding.Warns))
 	try.add(check.UnknownTails(measured.Promoted, false))
 
-	created, err := discoveredByReverse(ctx, env, nil)
-	if err != nil {
-		return err
-	}
-	maps.DeleteFunc(created, func(name string, _ observe.Topic) bool { return try.Plan.Active(name) })
-	try.data.WholeRoute = len(created) == 0 && both.retiredWith(try.Plan.Active)
-	if try.data.WholeRoute {
-		env.own.unmirrored().warnBeforeRetirement(ctx, try)
-	}
+	try.data.WholeRoute = both.retiresLast(try.Plan.Active)
 
 	mirroredBack := len(measured.Promoted) < len(try.Names())
 	if mirroredBack { // an operator who has lost the target may mean to give up that cluster
@@ -119,56 +85,38 @@ func checkWithoutOpposite(env *environment, try *attempt, exists bool) error {
 
 // retireTopics accepts the gaps that the dry run has reported, and ends the watch and the mirroring of the topics.
 func retireTopics(ctx context.Context, env *environment, try *attempt) error {
-	promoted := env.promotions.State().Promoted
+	both := env.directions()
 	retired := map[string]*topicstate.Promotion{}
 	tails := map[string][]offsets.Gap{}
 	var mirroredBack []string
-	for name, topic := range try.topics() {
-		if promoted[name] == nil && !slices.Contains(try.data.Created, name) {
+	for _, name := range try.Names() {
+		if both.own.Promoted[name] == nil {
 			return finding.Refusal(try.data.Route, status.NotPromoted, name)
 		}
-		record := cmp.Or(promoted[name], &topicstate.Promotion{
-			Target:   topic.Target,
-			Kind:     string(Failback),
-			Plan:     try.Plan.ID,
-			At:       try.Plan.Started,
-			Recorded: true,
-			Failback: try.Plan.ID,
-		}).Clone()
-		record.Retired = cmp.Or(record.Retired, time.Now().UTC())
+		record := both.own.Promoted[name].Clone()
+		record.RetiredAt = cmp.Or(record.RetiredAt, time.Now().UTC())
 		retired[name] = record
-		if record.Failback == "" {
-			tails[name] = record.AbandonedTails()
-		} else {
+		if record.FailedBack() {
 			mirroredBack = append(mirroredBack, record.Target)
+		} else {
+			tails[name] = record.AbandonedTails()
 		}
+	}
+	next, err := both.after(topicstate.Retire, try.topics())
+	if err != nil {
+		return err
 	}
 
-	if err := stopRediscovered(ctx, env, retired); err != nil {
+	if err = env.gaps.Add(ctx, tails); err != nil {
 		return err
 	}
-	if err := env.gaps.Add(ctx, tails); err != nil {
+	if err = env.gaps.Accept(ctx, try.Names(), func(*offsets.Gap) bool { return true }); err != nil {
 		return err
 	}
-	if err := env.gaps.Accept(ctx, try.Names(), func(*offsets.Gap) bool { return true }); err != nil {
+	if err = env.promotions.Put(ctx, topicstate.Change{Transitions: next, Promoted: retired}); err != nil {
 		return err
 	}
-	change := topicstate.Change{Promoted: retired}
-	if try.data.WholeRoute {
-		change.Patterns = topicstate.PatternsPromoted
-	}
-	if err := env.promotions.Put(ctx, change); err != nil {
-		return err
-	}
-	if env.Route.Direction == route.Forward {
-		ending := standbyRetirement{env}
-		if err := ending.begin(ctx, mirroredBack); err != nil {
-			return err
-		}
-	}
-	if err := followRemainingTopics(ctx, env); err != nil {
-		try.found.Add(finding.Warns.On(status.DiscoveryFailed), err.Error())
-	}
+	stopStandby(ctx, env, try, mirroredBack)
 
 	for i, name := range try.Names() {
 		emitForTopic(env.Events, i, events.Event{
@@ -182,23 +130,15 @@ func retireTopics(ctx context.Context, env *environment, try *attempt) error {
 	return nil
 }
 
-// stopRediscovered stops the topics that the opposite direction mirrors without a failback. The forward direction
-// discovers all topics again if it has lost its state with a replaced cluster.
-func stopRediscovered(ctx context.Context, env *environment, retired map[string]*topicstate.Promotion) error {
-	both := env.directions()
-	var targets []string
-	for _, record := range retired {
-		if record.Failback == "" && both.mirrorsBack(record.Target) {
-			targets = append(targets, record.Target)
-		}
+// stopStandby ends the mirroring of retired target topics. It ignores errors, because the state of the opposite direction
+// is on the cluster that is given up. If that cluster returns, the workers refuse the topics, and discovery stops them.
+func stopStandby(ctx context.Context, env *environment, try *attempt, targets []string) {
+	if opposite, _ := env.opposite(); opposite != nil && len(targets) > 0 {
+		limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+		defer cancel()
+		_ = opposite.retire(limited, targets)
 	}
-	opposite, _ := env.opposite()
-	if opposite == nil || len(targets) == 0 {
-		return nil
+	if forward := env.forward(); forward != nil {
+		_ = forward.listing().settle(ctx, try.Plan.ID) // the leader repeats it
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-	defer cancel()
-	slices.Sort(targets)
-	return opposite.retire(ctx, targets, false)
 }

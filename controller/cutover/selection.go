@@ -24,9 +24,8 @@ type selector struct {
 	Mirrored bool
 	// Promoted decides about a topic that is promoted.
 	Promoted func(both directions, name string, record *topicstate.Promotion) choice
-	// OnTarget returns further topics that the request can select. They were created on the target, so they have no
-	// promotion. It may be nil.
-	OnTarget func(ctx context.Context, env *environment, patterns []string) (map[string]observe.Topic, error)
+	// KeepsRetired is true if a request without patterns leaves the retired topics alone, as long as there are others.
+	KeepsRetired bool
 	// WithoutSource skips discovery. The procedure then also selects the topics whose promotion only the lineage records
 	// show, because it can record that promotion again from the checkpoints.
 	WithoutSource bool
@@ -34,6 +33,8 @@ type selector struct {
 	ReplacesAny bool
 	// EndsPromotion is true if the procedure deletes the promotions, which otherwise lead a repetition to the plan.
 	EndsPromotion bool
+	// SkipsDiscovery is true if new topics do not matter, and the source may be switched off.
+	SkipsDiscovery bool
 	// NotInPromotion is true if the promotions do not name the procedure's plan.
 	NotInPromotion bool
 	// BeforeFailback is true if a topic that was failed back counts as not promoted.
@@ -69,9 +70,11 @@ func chooseForFailover(both directions, name string, record *topicstate.Promotio
 	return chooseForPromote(both, name, record)
 }
 
-func chooseForFailback(both directions, _ string, record *topicstate.Promotion) choice {
+func chooseForFailback(both directions, name string, record *topicstate.Promotion) choice {
 	switch {
-	case record.Failback == "", record.StandbyRetired():
+	case both.movedBack(name):
+		return wrongDirection
+	case record.Phase != topicstate.Mirrored:
 		return includeTopic
 	case both.mirrorsBack(record.Target):
 		return alreadyDone
@@ -82,17 +85,17 @@ func chooseForFailback(both directions, _ string, record *topicstate.Promotion) 
 // chooseForRebuild leaves the refusal of a promoted topic to check.Mirrored.
 func chooseForRebuild(directions, string, *topicstate.Promotion) choice { return includeTopic }
 
-func chooseForForcedFailback(both directions, _ string, record *topicstate.Promotion) choice {
+func chooseForForcedFailback(both directions, name string, record *topicstate.Promotion) choice {
 	// A rebuild that has ended early leaves the topic stopped in the opposite direction.
-	stillStandby := both.opposite != nil && !both.movedBack(record)
-	if record.Failback == "" || !both.oppositeExists || stillStandby {
-		return includeTopic
+	mayHaveMoved := record.FailedBack() && both.oppositeExists && both.opposite == nil
+	if mayHaveMoved || both.movedBack(name) {
+		return wrongDirection
 	}
-	return wrongDirection
+	return includeTopic
 }
 
 func chooseForUndo(_ directions, _ string, record *topicstate.Promotion) choice {
-	if record.Failback != "" {
+	if record.FailedBack() {
 		return wrongDirection
 	}
 	return includeTopic
@@ -100,11 +103,11 @@ func chooseForUndo(_ directions, _ string, record *topicstate.Promotion) choice 
 
 func chooseForRetire(both directions, name string, record *topicstate.Promotion) choice {
 	switch {
-	case record.Failback != "" && both.movedBack(record):
+	case both.movedBack(name):
 		return wrongDirection
-	case !record.Retired.IsZero() && !both.mirrorsBack(record.Target):
+	case record.Phase == topicstate.Retired:
 		return alreadyDone
-	case both.own.direction == route.Reverse && both.handedOver(record) && !both.dropped(name):
+	case both.own.direction == route.Reverse && both.handedOver(record) && !both.unfinished(name):
 		return wrongDirection // the topic has returned to the configured source
 	}
 	return includeTopic
@@ -114,8 +117,7 @@ func chooseForRetire(both directions, name string, record *topicstate.Promotion)
 type selected struct {
 	names        []string // the mirrored and promoted topics that match, sorted
 	mirrored     map[string]observe.Topic
-	onTarget     map[string]observe.Topic // see selector.OnTarget
-	copyOnly     []string                 // the copy-only topics that match, sorted
+	copyOnly     []string // the copy-only topics that match, sorted
 	both         directions
 	discoveryErr error // why mirrored may lack a new topic
 
@@ -128,13 +130,7 @@ type selected struct {
 // selectTopics returns the topics of a request.
 func selectTopics(ctx context.Context, env *environment, patterns []string, by selector) (*selected, error) {
 	var discoveryErr error
-	switch {
-	case by.WithoutSource:
-	case env.promotions.State().Patterns == topicstate.PatternsPromoted:
-		if err := env.watcher.FindUnmirrored(ctx); err != nil {
-			return nil, err
-		}
-	default:
+	if !by.WithoutSource && !by.SkipsDiscovery {
 		discoveryErr = discoverFor(ctx, env, patterns)
 	}
 
@@ -190,12 +186,8 @@ func matchTopics(ctx context.Context, env *environment, patterns []string, by se
 	if by.Mirrored || len(patterns) > 0 {
 		names = slices.AppendSeq(names, maps.Keys(mirrored))
 	}
-	var onTarget map[string]observe.Topic
-	if by.OnTarget != nil {
-		if onTarget, err = by.OnTarget(ctx, env, patterns); err != nil {
-			return nil, err
-		}
-		names = slices.AppendSeq(names, maps.Keys(onTarget))
+	if by.KeepsRetired && len(patterns) == 0 && both.hasUnretired() {
+		names = slices.DeleteFunc(names, func(name string) bool { return both.own.Promoted[name].Phase == topicstate.Retired })
 	}
 
 	// A topic that has become copy-only after its promotion still needs a failback, an undo or a retirement.
@@ -205,7 +197,7 @@ func matchTopics(ctx context.Context, env *environment, patterns []string, by se
 		return nil, err
 	}
 
-	chosen := &selected{mirrored: mirrored, onTarget: onTarget, both: both}
+	chosen := &selected{mirrored: mirrored, both: both}
 	for _, name := range matched {
 		if leftAlone(name) {
 			chosen.copyOnly = append(chosen.copyOnly, name)
@@ -288,10 +280,6 @@ func (s *selected) classify(by selector) (returned []string) {
 	s.finished = map[string]*topicstate.Promotion{}
 	for _, name := range s.names {
 		record := s.both.own.Promoted[name]
-		if topic, found := s.onTarget[name]; found {
-			s.topics[name] = topic
-			continue
-		}
 		if record == nil {
 			if by.Mirrored {
 				s.topics[name] = s.mirrored[name]
@@ -316,9 +304,9 @@ func (s *selected) classify(by selector) (returned []string) {
 // refuseReturned records why the request does not apply to a topic that was failed back.
 func (s *selected) refuseReturned(name string, by selector) {
 	switch record := s.both.own.Promoted[name]; {
-	case !s.both.oppositeExists && !record.StandbyRetired():
+	case !s.both.oppositeExists && record.Phase != topicstate.Retired:
 		s.found.AddTopic(finding.Refuses.On(status.OppositeStateMissing), name, "")
-	case by.BeforeFailback && !s.both.movedBack(record):
+	case by.BeforeFailback && !s.both.movedBack(name):
 		s.found.AddTopic(finding.Refuses.On(status.NotPromoted), name, "a failback has ended its promotion")
 	default:
 		s.found.AddTopic(finding.Refuses.On(status.RouteConflict), name, "")
@@ -335,11 +323,6 @@ func (s *selected) stillMirrored() []string {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(s.mirrored)), func(name string) bool {
 		return s.includes(name) || s.both.own.Promoted[name] != nil
 	})
-}
-
-// createdOnTarget returns the topics of the new plan that selector.OnTarget has added, sorted.
-func (s *selected) createdOnTarget() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.onTarget)), func(name string) bool { return !s.includes(name) })
 }
 
 // repeated returns a running plan that the request repeats, or nil. A plan that leaves no promotion is also repeated

@@ -1,8 +1,10 @@
 package cutover
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
 	"slices"
-	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gaps"
@@ -15,7 +17,7 @@ import (
 
 // snapshot is the state of one direction at one moment. It must not be changed.
 type snapshot struct {
-	*topicstate.State
+	*topicstate.Table
 
 	direction     route.Direction
 	plans         *plan.List[planData]
@@ -44,22 +46,19 @@ func (s *snapshot) mirrorsNothing() bool {
 	return s.mirroredKnown
 }
 
-// changedSince reports whether a plan or a promotion has changed since an earlier snapshot.
-func (s *snapshot) changedSince(earlier *snapshot) bool {
-	return s.State != earlier.State || s.plans != earlier.plans
-}
-
-func (s *snapshot) hasRetired() bool {
-	return len(s.Select(func(name string) bool { return !s.Promoted[name].Retired.IsZero() })) > 0
-}
-
+// hasRetiredStandby reports whether a topic was retired after its failback.
 func (s *snapshot) hasRetiredStandby() bool {
-	return len(s.Select(func(name string) bool { return s.Promoted[name].StandbyRetired() })) > 0
+	for _, record := range s.Promoted {
+		if record.Phase == topicstate.Retired && record.FailedBack() {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *snapshot) knows(name string) bool {
 	_, mirrored := s.mirrored[name]
-	return mirrored || s.copyOnly[name] != "" || s.Promoted[name] != nil || s.excluded(name)
+	return mirrored || s.copyOnly[name] != "" || s.Records[name].Phase != topicstate.None || s.excluded(name)
 }
 
 // removed reports whether a topic is known to be neither copied, nor promoted, nor stopped by a plan or a rebuild.
@@ -71,28 +70,12 @@ func (s *snapshot) removed(name string) bool {
 	return s.excluded(name) || s.mirroredKnown && !mirrored
 }
 
-// hasGapsToReport reports whether an idle direction has a gap that is neither accepted nor ignored. A failback hands over
-// the gaps of a topic even if the new source lacks that topic, so that the direction has nothing to mirror.
-func (s *snapshot) hasGapsToReport(ignored []status.Ignore) bool {
-	for name, known := range s.gaps {
-		if s.Promoted[name] != nil || s.excluded(name) { // the topic has left this direction
-			continue
-		}
-		for i := range known {
-			condition := gaps.CodeOf(&known[i]).Of(status.ScopeTopic, name, "")
-			reported := reportedAfterRemoval(condition.Code) && !status.Ignored(ignored, condition)
-			if known[i].Accepted.IsZero() && reported {
-				return true
-			}
-		}
-	}
-	return false
+// ended reports whether cutovers have left the direction without a standby topic. A new topic can change that.
+func (s *snapshot) ended() bool {
+	return s.mirrorsNothing() && (len(s.Promoted) > 0 || s.direction == route.Reverse)
 }
 
-// ended reports whether a cutover of the whole route has left the direction without a standby topic.
-func (s *snapshot) ended() bool { return s.Patterns != topicstate.PatternsHere && s.mirrorsNothing() }
-
-// copiesNothing and idle are Activity.Ended and Activity.Idle.
+// copiesNothing and idle are route.Activity.Ended and Idle.
 func (s *snapshot) copiesNothing() bool { return s.ended() && len(s.copyOnly) == 0 }
 func (s *snapshot) idle() bool          { return s.copiesNothing() && len(s.Unsettled()) == 0 }
 
@@ -113,27 +96,104 @@ func (d directions) oppositeUnknown() bool {
 	return d.oppositeExists && (d.opposite == nil || !d.opposite.mirroredKnown)
 }
 
-func (d directions) hasRunningPlan() bool {
-	return len(d.own.plans.Running()) > 0 || d.opposite != nil && len(d.opposite.plans.Running()) > 0
+// copyOf returns the state of a topic in the opposite direction's copy of its record, with the sides of this direction. It
+// is the zero value if that is unknown.
+func (d directions) copyOf(name string) topicstate.State {
+	if d.opposite == nil {
+		return topicstate.State{}
+	}
+	record := d.opposite.Records[cmp.Or(d.own.Records[name].Target, d.own.targetName(name))]
+	if record.Target != name { // the rules give several topics this target topic
+		return topicstate.State{}
+	}
+	return record.Flipped()
+}
+
+// stateOf returns the state of a source topic according to both copies of its record.
+func (d directions) stateOf(name string) topicstate.State {
+	return topicstate.Newest(d.own.Records[name].State, d.copyOf(name))
+}
+
+// after returns the transitions of some topics for an event.
+func (d directions) after(event topicstate.Event, topics map[string]observe.Topic) (map[string]topicstate.Transition, error) {
+	all := make(map[string]topicstate.Transition, len(topics))
+	for name, topic := range topics {
+		next, err := d.own.Records[name].After(event, d.copyOf(name))
+		if err != nil {
+			return nil, fmt.Errorf("topic %s: %w", name, err)
+		}
+		all[name] = topicstate.Transition{State: next, Target: topic.Target}
+	}
+	return all, nil
+}
+
+// hasUnretired reports whether applications use a topic on the target that is not retired.
+func (d directions) hasUnretired() bool {
+	for name, record := range d.own.Promoted {
+		if record.Phase != topicstate.Retired && !d.movedBack(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasMoved reports whether applications use a topic on the target.
+func (d directions) hasMoved() bool {
+	for name := range d.own.Promoted {
+		if !d.movedBack(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// movedBack reports whether the opposite direction has returned a topic to the source since this direction has promoted it.
+func (d directions) movedBack(name string) bool {
+	return d.own.Promoted[name] != nil && d.stateOf(name).Active == topicstate.Source
+}
+
+// expectsNewTopics reports whether the reverse direction, which must be the own one, mirrors the topics that applications
+// create on its source. After a failover, that includes those that it has missed during the disaster.
+func (d directions) expectsNewTopics() bool {
+	failedOver := func(name string) bool { return !d.own.Promoted[name].Planned() }
+	if !d.own.mirrorsNothing() || slices.ContainsFunc(d.own.Unsettled(), failedOver) {
+		return true
+	}
+	// The applications may have deleted their last topic, or an operator may have removed it.
+	if d.opposite == nil || !d.opposite.mirrorsNothing() {
+		return false
+	}
+	return slices.ContainsFunc(slices.Collect(maps.Keys(d.own.Records)), func(name string) bool {
+		return d.own.Records[name].Phase != topicstate.None && !d.stateOf(name).Stopped()
+	})
 }
 
 // handedOver reports whether a topic was failed back to a direction that exists, and whose status therefore covers it.
 func (d directions) handedOver(record *topicstate.Promotion) bool {
-	return record != nil && record.Failback != "" && d.oppositeExists
+	return record != nil && record.FailedBack() && d.oppositeExists
 }
 
-// dropped reports whether the opposite direction has stopped a topic that was failed back, without promoting it. An
-// operator, a rebuild that ended early, or the restore of an old backup can cause that.
-func (d directions) dropped(name string) bool {
+// handingOver reports whether a running failback has given a topic to the opposite direction, which does not mirror it yet.
+func (d directions) handingOver(name string) bool {
 	record := d.own.Promoted[name]
-	if d.opposite == nil || record.Failback == "" || d.own.plans.Busy(name) || d.opposite.plans.Busy(record.Target) {
+	return record.Phase == topicstate.Mirrored && d.own.plans.Busy(name) && !d.mirrorsBack(record.Target)
+}
+
+// unfinished reports whether a topic was failed back, but the opposite direction has not received it, or has stopped it for
+// a rebuild that has ended early. The first case follows the loss of that direction's state, or the restore of an old backup.
+func (d directions) unfinished(name string) bool {
+	record := d.own.Promoted[name]
+	if record.Phase != topicstate.Mirrored || d.own.plans.Busy(name) || d.mirrorsBack(record.Target) {
 		return false
 	}
-	if d.opposite.StoppedByRebuild(record.Target) { // that direction reports it
+	if d.opposite == nil {
+		return record.Rebuilding()
+	}
+	if d.opposite.plans.Busy(record.Target) || d.opposite.StoppedByRebuild(record.Target) { // that direction reports it
 		return false
 	}
-	back := d.opposite.Promoted[record.Target]
-	return (back == nil || back.Failback != "") && d.opposite.excluded(record.Target)
+	copied := d.copyOf(name).Generation
+	return copied < record.Generation || copied == record.Generation && record.Rebuilding()
 }
 
 // failingBack returns the promotions of the opposite direction for which a failback is running.
@@ -152,21 +212,10 @@ func (d directions) failingBack() (records []*topicstate.Promotion) {
 	return records
 }
 
-// aboutToReceive reports whether a running failback of the opposite direction includes a target topic that has no
-// promotion, because applications have created it since. A direction that has lost its state would discover that topic.
-func (d directions) aboutToReceive(target string) bool {
-	if d.opposite == nil || d.opposite.Promoted[target] != nil {
-		return false
-	}
-	return slices.ContainsFunc(d.opposite.plans.Running(), func(running *storedPlan) bool {
-		return running.Data.Kind == Failback && running.Active(target)
-	})
-}
-
 // stateMayBeLost reports whether the forward direction has an empty state, and cannot see the state of the reverse
 // direction yet. Only a cutover starts a reverse direction, so the state was probably lost with a replaced cluster.
 func (d directions) stateMayBeLost() bool {
-	empty := len(d.own.mirrored)+len(d.own.Promoted)+len(d.own.Returned) == 0
+	empty := len(d.own.mirrored)+len(d.own.Records) == 0
 	return empty && d.own.direction != route.Reverse && d.oppositeExists && d.opposite == nil
 }
 
@@ -203,70 +252,21 @@ func (d directions) mirrorsBack(target string) bool {
 	return mirrored && d.opposite.Promoted[target] == nil
 }
 
-// promotedBack reports whether the opposite direction has promoted a target topic after a time, so that applications
-// use the source again.
-func (d directions) promotedBack(target string, since time.Time) bool {
-	if d.opposite == nil {
-		return false
-	}
-	record := d.opposite.Promoted[target]
-	return record != nil && record.Failback == "" && record.At.After(since)
-}
-
-// movedBack reports whether a promotion of the opposite direction supersedes one of this direction.
-func (d directions) movedBack(record *topicstate.Promotion) bool {
-	return d.opposite != nil && d.opposite.Supersedes(record)
-}
-
-// retiredWith reports whether the route has only retired topics, once some further topics are retired.
-func (d directions) retiredWith(retiring func(name string) bool) bool {
+// retiresLast reports whether the direction has only retired topics, once some further topics are retired.
+func (d directions) retiresLast(retiring func(name string) bool) bool {
 	for name, record := range d.own.Promoted {
-		if record.Retired.IsZero() && !retiring(name) {
+		if record.Phase != topicstate.Retired && !retiring(name) {
 			return false
 		}
 	}
-	if d.own.direction == route.Reverse { // the forward direction keeps the topics that have never moved
-		return d.own.mirrorsNothing() && d.own.Patterns != topicstate.PatternsOpposite
-	}
-	return d.own.mirrorsNothing() && (d.opposite == nil || len(d.opposite.Unsettled()) == 0)
-}
-
-// retiredByOpposite reports whether the opposite direction has retired the whole route, and this direction has no topic
-// and no promotion. That is the case if this direction has lost its state with a replaced cluster.
-func (d directions) retiredByOpposite() bool {
-	empty := d.own.mirrorsNothing() && len(d.own.Promoted)+len(d.own.Rebuilds) == 0
-	if !empty || d.opposite == nil {
-		return false
-	}
-	return d.opposite.ended() && d.opposite.hasRetired() && d.swapped().retiredWith(func(string) bool { return false })
-}
-
-// holdsPatterns reports whether neither direction discovers topics, and this direction's next failback must change that.
-func (d directions) holdsPatterns() bool {
-	switch {
-	case d.own.Patterns != topicstate.PatternsOpposite:
-		return d.own.Patterns == topicstate.PatternsPromoted
-	case d.opposite == nil: // of the directions that start again with an empty state, only the forward one discovers topics
-		return d.own.direction != route.Reverse
-	}
-	return d.opposite.Patterns == topicstate.PatternsOpposite
-}
-
-// needsListing reports whether the direction has work to do, or has a topic that an unfinished rebuild has stopped.
-func (d directions) needsListing() bool {
-	for name, record := range d.own.Promoted {
-		if record.Rebuilding() && (d.dropped(name) || d.own.plans.Busy(name)) {
-			return true
-		}
-	}
-	return !d.own.idle()
+	return d.own.mirrorsNothing()
 }
 
 // gapsOf returns a copy of the gaps of a topic. The opposite direction has them after a failback, unless its state was
 // lost.
 func (d directions) gapsOf(name, target string) []offsets.Gap {
 	record := d.own.Promoted[name]
-	if record != nil && record.Failback != "" && d.opposite != nil && len(d.opposite.gaps[target]) > 0 {
+	if record != nil && record.FailedBack() && d.opposite != nil && len(d.opposite.gaps[target]) > 0 {
 		return gaps.Flipped(d.opposite.gaps[target])
 	}
 	return slices.Clone(d.own.gaps[name])

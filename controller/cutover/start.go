@@ -13,7 +13,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/observe"
-	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -22,12 +21,6 @@ import (
 
 // start implements Manager.Start for a valid request.
 func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
-	if !req.DryRun && req.Kind != Failover {
-		if err := current.tidying.Lock(ctx); err != nil {
-			return Plan{}, err
-		}
-		defer current.tidying.Unlock()
-	}
 	if !req.DryRun {
 		if err := current.starting.Lock(ctx); err != nil {
 			return Plan{}, err
@@ -63,16 +56,13 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 			Patterns:   req.Topics,
 			Skipped:    slices.Sorted(maps.Keys(chosen.finished)),
 			Topics:     maps.Clone(chosen.topics),
-			Created:    chosen.createdOnTarget(),
 			growth:     &observe.Growth{},
 		},
 	}
 	if len(chosen.topics) == 0 && len(chosen.finished) > 0 && !next.notes.Blocks(req.Accept) {
 		return next.repeat(ctx, chosen.earlierPlan(by))
 	}
-	if len(chosen.topics) > 0 && wasRemoved(env) {
-		next.notes.Add(finding.Refuses.On(status.NotPromoted), "a failback has ended the promotion")
-	}
+	next.notes = append(next.notes, opposingPromotes(env.directions(), req)...)
 	if err = next.selectGateways(ctx); err != nil {
 		return Plan{}, err
 	}
@@ -89,10 +79,18 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 	return next.submit(ctx, planned)
 }
 
-// wasRemoved reports whether leader.tidyDirections has removed this direction, whose term ends only a moment later. A
-// plan that it stored now would run when a later failback creates the direction again.
-func wasRemoved(env *environment) bool {
-	return env.Route.Direction == route.Reverse && env.own.snapshot().idle() && !env.Topology.Reverse().Stored
+// opposingPromotes refuses a promote while one is running in the opposite direction. Each would report that the clients can
+// start on its destination, although the other one is taking topics away from there.
+func opposingPromotes(both directions, req *Request) (found finding.Set) {
+	if req.Kind != Promote || both.opposite == nil {
+		return nil
+	}
+	for _, running := range both.opposite.plans.Running() {
+		if running.Data.Kind == Promote {
+			found.Add(finding.Refuses.On(status.CutoverInProgress), running.ID)
+		}
+	}
+	return found
 }
 
 // draft is a plan that has not been stored yet.
@@ -110,18 +108,14 @@ func (d *draft) applyRepeated(ctx context.Context) error {
 	if err := d.cancelReplaced(ctx); err != nil {
 		return err
 	}
-	if err := d.acceptGaps(ctx, d.chosen.names); err != nil {
-		return err
-	}
-	return endDiscovery(ctx, d.leader.env.promotions, &d.data)
+	return d.acceptGaps(ctx, d.chosen.names)
 }
 
 // repeat responds to a request for a cutover that is done. Without an earlier plan, it builds the report from the
 // stored promotions.
 func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, err error) {
 	env := d.leader.env
-	endsDiscovery := d.data.WholeRoute && env.promotions.State().Patterns == topicstate.PatternsHere
-	changes := endsDiscovery || len(d.replaced) > 0 || d.req.acceptsGaps()
+	changes := len(d.replaced) > 0 || d.req.acceptsGaps()
 	if !d.req.DryRun {
 		if err = d.applyRepeated(ctx); err != nil {
 			return Plan{}, err
@@ -265,6 +259,23 @@ func waitsForClient(f finding.Finding) bool {
 
 // submit stores the plan, and thereby starts it.
 func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
+	env := d.leader.env
+	if forward := env.forward(); d.req.Kind == Promote && forward != nil {
+		// Both directions may have passed the first check at the same time.
+		if err := forward.promoteLock().Lock(ctx); err != nil {
+			return Plan{}, err
+		}
+		defer forward.promoteLock().Unlock()
+		if found := opposingPromotes(env.directions(), d.req); len(found) > 0 {
+			return Plan{}, &finding.RefusedError{Blockers: found.List(d.data.Context(), finding.Refuses, finding.Fails)}
+		}
+	}
+	if d.req.Kind.HasDestination() && env.Route.Direction == route.Forward {
+		if err := env.own.newTopics().beforeMove(ctx); err != nil {
+			return Plan{}, err
+		}
+	}
+
 	if err := d.cancelReplaced(ctx); err != nil {
 		return Plan{}, err
 	}

@@ -165,7 +165,7 @@ func readyStep() step {
 		IfStopped:   withoutDrain,
 		Observe:     observeRunning,
 		Checks: []stepFunc{
-			pure(check.Drained), checkCompanion, checkRunningGroups, checkDiscovered, checkUnmirrored,
+			pure(check.Drained), checkCompanion, checkRunningGroups, checkDiscovered,
 			checkClientsAndBypass, checkCoordinators, recheckBlockingLimits, recheckTransactions,
 		},
 		Do: awaitReady,
@@ -599,7 +599,7 @@ func moveGateways(ctx context.Context, env *environment, try *attempt) error {
 	view := env.registry.View()
 	return env.registry.Move(ctx, view, func() (_ *gateways.Switch, err error) {
 		topics := map[string]observe.Topic{} // all that are active on the new cluster
-		for name, record := range env.promotions.State().Promoted {
+		for name, record := range env.promotions.Table().Promoted {
 			topics[name] = observe.TopicOf(record)
 		}
 		if try.procedure.Move.Back {

@@ -51,7 +51,7 @@ func undo() *procedure {
 				Do:                resumeOwn,
 			},
 		},
-		Select:    selector{Promoted: chooseForUndo, BeforeFailback: true, EndsPromotion: true},
+		Select:    selector{Promoted: chooseForUndo, KeepsRetired: true, SkipsDiscovery: true, BeforeFailback: true, EndsPromotion: true},
 		Observe:   observePromoted,
 		Preflight: []stepFunc{checkOtherGateways},
 		Move:      gateways.Move{Back: true},
@@ -170,21 +170,18 @@ func previewDiscard(ctx context.Context, env *environment, try *attempt) error {
 	return nil
 }
 
-// checkCreatedTopics blocks an undo that resumes discovery if a topic that matches the route's patterns has records only on
-// the target. That includes an undo of some topics, because a later failback of the others no longer adds such a topic. The
-// blocker can be accepted, because the target may have had the topic before the cutover.
+// checkCreatedTopics blocks the undo of a whole route if applications have created and written a topic on the target. The
+// blocker can be accepted, because the topic may belong to another team.
 func checkCreatedTopics(ctx context.Context, env *environment, try *attempt) error {
-	state := try.observed.Promotions
-	if state.Patterns != topicstate.PatternsPromoted {
+	if !env.own.snapshot().mirrorsNothing() {
 		return nil
 	}
-	found, err := targetTopics(ctx, env, state)
-	if err != nil || len(found.created) == 0 {
+	created, err := env.own.newTopics().createdOnTarget(ctx)
+	if err != nil || len(created) == 0 {
 		return err
 	}
-
-	target := env.observer.Target(ctx, observe.TargetsOf(found.created)...)
-	try.add(check.CreatedOnTarget(found.created, target))
+	target := env.observer.Target(ctx, observe.TargetsOf(created)...)
+	try.add(check.CreatedOnTarget(created, target))
 	return target.Err
 }
 
@@ -249,7 +246,7 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 		counts[p.Topic] = max(counts[p.Topic], p.Partition+1)
 		starts[p.source()] = p.SourceOffset
 	}
-	if err := endForRebuild(ctx, env, try); err != nil {
+	if err := endPromotions(ctx, env, try); err != nil {
 		return err
 	}
 	rebuilt := try.data.RebuiltTopics()
@@ -267,26 +264,25 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return err
 	}
-	hadDiscovery := func() bool { return env.promotions.State().Patterns == topicstate.PatternsPromoted }
-	if err = env.own.setPatterns(ctx, topicstate.PatternsHere, hadDiscovery); err != nil {
-		return err
-	}
 	followTopics(ctx, env.own, try)
 	if err = moveWithoutGateways(ctx, env, try); err != nil {
 		return err
 	}
 	env.own.refreshVerdict(ctx, counts)
 	discardCommits(ctx, env, slices.Sorted(maps.Keys(counts)))
-	return nil
+	return env.publish(ctx)
 }
 
-// endForRebuild replaces the promotions of the topics to rebuild with a rebuild that has stopped them.
-func endForRebuild(ctx context.Context, env *environment, try *attempt) error {
+// endPromotions makes the source the active cluster again. The topics to rebuild stay stopped, as by any other rebuild.
+func endPromotions(ctx context.Context, env *environment, try *attempt) error {
+	next, err := env.directions().after(topicstate.Undo, try.topics())
+	if err != nil {
+		return err
+	}
+	change := topicstate.Change{Transitions: next, Rebuilds: map[string]*topicstate.Rebuild{}}
 	rebuilt := try.data.RebuiltTopics()
-	change := topicstate.Change{Promoted: map[string]*topicstate.Promotion{}, Rebuilds: map[string]*topicstate.Rebuild{}}
 	for name, topic := range try.topics() {
 		if rebuilt[name] {
-			change.Promoted[name] = nil
 			change.Rebuilds[name] = &topicstate.Rebuild{Target: topic.Target, Stopped: true}
 		}
 	}

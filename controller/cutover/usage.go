@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
-	"github.com/causeway-mirror/causeway/controller/topicstate"
 )
 
 // Sides says on which cluster the applications of a direction's topics are. The maps lead from source to target topics.
@@ -66,7 +65,7 @@ func (d directions) sides() *Sides {
 		found.copyOnly[name] = d.own.targetName(name)
 	}
 	for name, record := range d.own.Promoted {
-		if !d.movedBack(record) {
+		if !d.movedBack(name) {
 			found.Promoted[name] = record.Target
 		}
 		if !record.Settled() {
@@ -86,7 +85,7 @@ type ownUsage struct {
 }
 
 func ownUsageOf(both directions) *ownUsage {
-	own := &ownUsage{Sides: both.sides(), promotions: map[string]string{}, discovers: both.own.Patterns == topicstate.PatternsHere}
+	own := &ownUsage{Sides: both.sides(), promotions: map[string]string{}, discovers: !both.own.ended()}
 	if own.Sides == nil {
 		own.Sides = newSides(both.own)
 		own.discovers = true
@@ -119,7 +118,7 @@ func usageAfter(env *environment, data *planData) companion.Usage {
 			own.promotions[name] = topic.Target
 		}
 	}
-	own.discovers = own.discovers && len(own.Mirrored) > 0 // see endDiscoveryAfterLast
+	own.discovers = own.discovers && len(own.Mirrored) > 0
 	own.failedOver = own.failedOver || move.Forced
 	return combineUsage(env, both, own)
 }

@@ -14,7 +14,7 @@ func TestUsageHasNoTargetNameThatOnlyStoredStateClaims(t *testing.T) {
 	t.Parallel()
 	// forged returns a direction that may copy one topic, but whose state also has another one.
 	forged := func(allowed, other string, promoted bool) *snapshot {
-		state := parseSnapshot(route.Forward, "promoted")
+		state := parseSnapshot(route.Forward, "")
 		for _, name := range []string{allowed, other} {
 			state.mirrored[name] = observe.Topic{Target: name}
 			if promoted {

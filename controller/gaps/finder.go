@@ -37,7 +37,7 @@ func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why
 	}
 	var unproven []boundary.CutPartition
 	for name := range observed.Topics {
-		if record := observed.Promotions.Promoted[name]; record != nil && record.Recorded && record.Failback == "" {
+		if record := observed.Promotions.Promoted[name]; record != nil && record.Recorded && !record.FailedBack() {
 			measured.Promoted[name] = record.Clone()
 			unproven = append(unproven, measured.prepare(name, why)...)
 		}
@@ -58,13 +58,13 @@ func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why
 }
 
 func (f *Finder) store(ctx context.Context, measured *Measurement, tails map[string][]offsets.Gap, why Purpose) error {
-	return f.Promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
+	return f.Promotions.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
 		changed := map[string]*topicstate.Promotion{}
 		var current []string
 		for name, record := range measured.Promoted {
 			now := state.Promoted[name]
-			// After a failback or an undo, the source's records are no longer stranded, so an older measurement is invalid.
-			if now == nil || now.Plan != record.Plan || now.Failback != "" || !now.Retired.Equal(record.Retired) {
+			// After a transition, the source's records are no longer stranded, so an older measurement is invalid.
+			if now == nil || now.State != record.State {
 				delete(tails, name)
 				continue
 			}
@@ -166,7 +166,7 @@ func (f *Finder) FindForeign(
 		if !exists { // no record is then known to be a copy
 			c = offsets.NotStarted(p)
 		}
-		cut = append(cut, boundary.CutPartition{Checkpoint: c, Target: to, Returned: f.Promotions.State().Returned[p.Topic]})
+		cut = append(cut, boundary.CutPartition{Checkpoint: c, Target: to, Returned: f.Promotions.Table().Returned[p.Topic]})
 	}
 
 	endings, failed := boundary.FindEndings(ctx, target, cut)

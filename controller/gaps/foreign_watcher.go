@@ -77,7 +77,7 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 // searchTarget is Check without storing the progress. It returns its observation, or nil if it has made none.
 func (w *ForeignWatcher) searchTarget(ctx context.Context, all bool) (observed *observe.Observation, err error) {
 	finder := w.deps.Finder
-	before := finder.Promotions.State()
+	before := finder.Promotions.Table()
 	mirrored, _ := w.deps.Observer.LastTopics()
 	written := map[string]bool{}
 	for name, known := range finder.Table.Known() {
@@ -346,7 +346,7 @@ func (w *ForeignWatcher) store(
 	before := observed.Promotions
 	finder := w.deps.Finder
 	omitted = map[string]bool{}
-	err = finder.Promotions.Update(ctx, func(now *topicstate.State) (topicstate.Change, error) {
+	err = finder.Promotions.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
 		for name := range found {
 			if cmp.Or(before.Promoted[name], now.Promoted[name]) != nil || now.Returned[name] != before.Returned[name] {
 				omitted[name] = true

@@ -28,11 +28,10 @@ func (s *Service) CheckSource(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The searches are independent, and each stores what it finds, so all run even if one fails.
-	unmirroredErr := watcher.FindUnmirrored(ctx)
+	// The searches are independent, and each stores what it finds, so both run even if one fails.
 	sourceErr := watcher.CheckSource(ctx)
 	standbyErr := watcher.Foreign.Check(ctx, true)
-	return errors.Join(unmirroredErr, sourceErr, standbyErr)
+	return errors.Join(sourceErr, standbyErr)
 }
 
 // Gaps returns the known gaps of the direction, sorted by topic, partition and offset. Call CheckSource first to
@@ -43,7 +42,7 @@ func (s *Service) Gaps(ctx context.Context) (all []Gap, err error) {
 	if err != nil {
 		return nil, err
 	}
-	state := watcher.promotions.State() // before the gaps, which are stored before the rows
+	state := watcher.promotions.Table() // before the gaps, which are stored before the rows
 	if err = watcher.table.Read(ctx); err != nil {
 		return nil, err
 	}
@@ -79,7 +78,7 @@ func (s *Service) AcceptGaps(ctx context.Context, listed []Gap) error {
 	if err != nil {
 		return err
 	}
-	own := watcher.own(watcher.promotions.State())
+	own := watcher.own(watcher.promotions.Table())
 	byTopic := map[string][]Gap{}
 	for i := range listed {
 		gap := &listed[i]

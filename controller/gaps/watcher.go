@@ -11,7 +11,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
-	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -20,8 +19,6 @@ import (
 
 // Selection tells which topics belong to a direction.
 type Selection interface {
-	// Unmirrored returns the source topics that the latest discovery would have added if the route had not been promoted.
-	Unmirrored() []string
 	// Permit returns an error unless the configuration copies a source topic to a target topic, or would allow that.
 	Permit(topic, target string) error
 }
@@ -48,7 +45,6 @@ type Deps struct {
 // Watcher watches the clusters that applications have left, during one term of leadership. Its methods are safe for
 // concurrent use, except ReportWrites.
 type Watcher struct {
-	poll       time.Duration
 	deps       Deps
 	table      *Table
 	promotions *topicstate.Store
@@ -65,10 +61,9 @@ type report struct {
 	written int64
 }
 
-// NewWatcher returns a Watcher. poll is the pause before it retries discovery.
-func NewWatcher(poll time.Duration, deps Deps) *Watcher {
+// NewWatcher returns a Watcher.
+func NewWatcher(deps Deps) *Watcher {
 	return &Watcher{
-		poll:       poll,
 		deps:       deps,
 		table:      deps.Finder.Table,
 		promotions: deps.Finder.Promotions,
@@ -86,11 +81,8 @@ func NewWatcher(poll time.Duration, deps Deps) *Watcher {
 // CheckSource measures the promoted topics. It skips those that were failed back, because the opposite direction
 // writes to them and runs ForeignWatcher.Check.
 func (w *Watcher) CheckSource(ctx context.Context) error {
-	if err := w.promoteUnmirrored(ctx); err != nil {
-		return err
-	}
 	topics := map[string]observe.Topic{}
-	for name, record := range w.promotions.State().Promoted {
+	for name, record := range w.promotions.Table().Promoted {
 		if record.Recorded && !record.Settled() {
 			topics[name] = observe.TopicOf(record)
 		}
@@ -120,7 +112,7 @@ func (w *Watcher) CheckSource(ctx context.Context) error {
 
 // HangingTransactions returns a condition for each promoted partition whose stranded tail is unknown because of a hanging
 // transaction. It does no I/O.
-func (w *Watcher) HangingTransactions(state *topicstate.State) (all []status.Condition) {
+func (w *Watcher) HangingTransactions(state *topicstate.Table) (all []status.Condition) {
 	hanging := *cmp.Or(w.hanging.Load(), &map[route.Partition]string{})
 	for _, p := range slices.SortedFunc(maps.Keys(hanging), route.Partition.Compare) {
 		if record := state.Promoted[p.Topic]; record != nil && !record.Settled() {
@@ -136,8 +128,8 @@ const reportInterval = 10 * time.Minute
 
 // ReportWrites emits an event for each promoted topic that has grown on the source since its previous event.
 func (w *Watcher) ReportWrites() {
-	for name, record := range w.promotions.State().Promoted {
-		if !record.Retired.IsZero() { // the dry run of a failback or an undo also measures a retired topic
+	for name, record := range w.promotions.Table().Promoted {
+		if record.Phase == topicstate.Retired { // the dry run of a failback or an undo also measures a retired topic
 			continue
 		}
 		last := w.reported[record.Plan+name]
@@ -158,80 +150,21 @@ func (w *Watcher) ReportWrites() {
 	}
 }
 
-// rediscoveryTimeout limits the wait for discovery after an outage of the source. It exceeds the longest reconnect
-// backoff.
-const rediscoveryTimeout = 20 * time.Second
-
-// FindUnmirrored promotes the source topics that were created after a cutover of the whole route. If they stay unknown
-// although the source can be read, it fails, because a list of the stranded records would look complete.
-func (w *Watcher) FindUnmirrored(ctx context.Context) error {
-	deadline := time.Now().Add(rediscoveryTimeout)
-	for w.promotions.State().Patterns == topicstate.PatternsPromoted {
-		failure := w.deps.Observer.Discover(ctx)
-		if failure == nil {
-			return w.promoteUnmirrored(ctx)
-		}
-		observed, err := w.deps.Observer.Logs(ctx, nil, observe.BothClusters)
-		if err != nil || observed.Source.Err != nil { // the callers report an unreachable source
-			return err
-		}
-		if time.Now().After(deadline) || !backoff.Sleep(ctx, w.poll) {
-			return fmt.Errorf("list the topics of %s: %w", w.deps.Route.Source, failure)
-		}
-	}
-	return nil
-}
-
-// promoteUnmirrored adds a promotion for each source topic that a cutover of the whole route covers, but that the
-// mirror had not seen. All its records are stranded.
-func (w *Watcher) promoteUnmirrored(ctx context.Context) error {
-	names := w.deps.Selection.Unmirrored()
-	if len(names) == 0 {
-		return nil
-	}
-	return w.promotions.Update(ctx, func(state *topicstate.State) (topicstate.Change, error) {
-		latest := &topicstate.Promotion{}
-		for _, name := range state.Unsettled() {
-			if state.Promoted[name].Plan > latest.Plan {
-				latest = state.Promoted[name]
-			}
-		}
-		if state.Patterns != topicstate.PatternsPromoted || latest.Plan == "" {
-			return topicstate.Change{}, nil
-		}
-
-		added := map[string]*topicstate.Promotion{}
-		for _, name := range names {
-			if target := w.deps.TargetName(name); target != "" && state.Promoted[name] == nil {
-				added[name] = &topicstate.Promotion{
-					Target:     target,
-					Kind:       latest.Kind,
-					Plan:       latest.Plan,
-					At:         latest.At,
-					Recorded:   true,
-					Partitions: []topicstate.Offsets{{End: -1, Reported: -1}},
-				}
-			}
-		}
-		return topicstate.Change{Promoted: added}, nil
-	})
-}
-
 // standbyWritten reports whether a topic has records of producers that have missed a failback or an undo.
-func (w *Watcher) standbyWritten(state *topicstate.State, name string) bool {
+func (w *Watcher) standbyWritten(state *topicstate.Table, name string) bool {
 	return state.Returned[name] != nil && state.Promoted[name] == nil &&
 		hasForeign(w.table.Known()[name], state.Returned[name])
 }
 
 // own returns the gaps for which this direction is responsible. A failback hands those of a topic to the opposite one.
-func (w *Watcher) own(state *topicstate.State) map[string][]offsets.Gap {
+func (w *Watcher) own(state *topicstate.Table) map[string][]offsets.Gap {
 	known := maps.Clone(w.table.Known())
 	maps.DeleteFunc(known, func(name string, _ []offsets.Gap) bool { return w.deps.HandedOver(state.Promoted[name]) })
 	return known
 }
 
 // Conditions returns a condition for each topic and code that has a gap which is not accepted. It does no I/O.
-func (w *Watcher) Conditions(state *topicstate.State) (all []status.Condition) {
+func (w *Watcher) Conditions(state *topicstate.Table) (all []status.Condition) {
 	known := w.own(state)
 	names := w.deps.Route
 	for _, name := range slices.Sorted(maps.Keys(known)) {

@@ -66,7 +66,7 @@ func TestFailoverDoesNotPromiseThatAClientContinuesWithoutItsTopic(t *testing.T)
 	observed := &observe.Observation{
 		Topics:     map[string]observe.Topic{"orders": {Target: "orders", Partitions: 1}},
 		Partitions: []route.Partition{{Topic: "orders"}},
-		Promotions: &topicstate.State{},
+		Promotions: &topicstate.Table{},
 		Source:     &logscan.Snapshot{},
 		Target:     &logscan.Snapshot{Topics: map[string]wire.TopicMetadata{"orders": {Err: kerr.UnknownTopicOrPartition}}},
 	}

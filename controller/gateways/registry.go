@@ -400,14 +400,3 @@ func (r *Registry) Reclaim(ctx context.Context) error {
 		return nil
 	})
 }
-
-// UndoReclaim leaves the gateways to the opposite direction again, whose record has the switches since the hand-over.
-func (r *Registry) UndoReclaim(ctx context.Context, opposite *Registry) error {
-	return r.update(ctx, func(v *View) error {
-		if !v.ReclaimedFrom(opposite.View()) {
-			return errUnchanged
-		}
-		v.Released = v.Adopted
-		return nil
-	})
-}

@@ -166,48 +166,15 @@ func handedOver(t *testing.T, b *store) (forward, reverse leader) {
 	return forward, reverse
 }
 
-func TestUndoReclaimKeepsTheSwitchOfTheReverseDirection(t *testing.T) {
+func TestReclaimedGatewaysCanBeHandedOverAgain(t *testing.T) {
 	t.Parallel()
-	b := &store{}
-	forward, reverse := handedOver(t, b)
-	reverse.switchClients("2")
+	forward, reverse := handedOver(t, &store{})
 	require.NoError(t, forward.Reclaim(t.Context()))
 	require.True(t, forward.View().Owned())
 
-	b.err = offsets.ErrUnavailable
-	require.Error(t, forward.UndoReclaim(t.Context(), reverse.Registry))
-	b.err = nil
-	for range 2 {
-		require.NoError(t, forward.UndoReclaim(t.Context(), reverse.Registry))
-		require.ErrorIs(t, lead(t, b, route.Forward).start("h", "h1"), ErrNotOwned)
-	}
-
 	require.NoError(t, forward.HandOver(t.Context(), reverse.Registry, (*View).Moved))
-	require.False(t, reverse.View().OnTarget, "a repeated hand-over must not restore the old directive")
-
-	require.NoError(t, reverse.HandOver(t.Context(), forward.Registry, (*View).Moved))
-	require.NoError(t, forward.UndoReclaim(t.Context(), reverse.Registry))
-	require.True(t, forward.View().OnSource(), "a failback has returned the gateways")
-}
-
-func TestUndoReclaimReleasesOnlyToACurrentRecord(t *testing.T) {
-	t.Parallel()
-	forward, reverse := handedOver(t, &store{})
-	ownedAfterUndo := func(opposite leader) bool {
-		require.NoError(t, forward.Reclaim(t.Context()))
-		require.NoError(t, forward.UndoReclaim(t.Context(), opposite.Registry))
-		return forward.View().Owned()
-	}
-	require.False(t, ownedAfterUndo(reverse), "neither direction has moved the gateways since")
-	require.True(t, ownedAfterUndo(lead(t, &store{}, route.Reverse)), "the reverse direction has lost its state")
-	_, other := handedOver(t, &store{})
-	require.True(t, ownedAfterUndo(other), "the record is from another hand-over")
-
-	hold := clientswitch.Hold{Plan: "2", Phase: clientswitch.HoldAll}
-	require.NoError(t, forward.Hold(t.Context(), 1, hold, time.Now().Add(time.Hour)))
-	require.True(t, ownedAfterUndo(reverse), "a switch is running")
-	forward.switchClients("2")
-	require.True(t, ownedAfterUndo(reverse), "the forward direction has the later switch")
+	require.False(t, forward.View().Owned())
+	require.True(t, reverse.View().Owned())
 }
 
 func TestOnlyARestartReplacesASilentInstance(t *testing.T) {

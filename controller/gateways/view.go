@@ -50,13 +50,6 @@ type View struct {
 // Owned reports whether the record of this direction is the current one.
 func (v *View) Owned() bool { return v.Released == "" && (!v.reverse || v.Adopted != "") }
 
-// ReclaimedFrom reports whether both directions own the gateways because of Registry.Reclaim, and this direction has not
-// moved them since.
-func (v *View) ReclaimedFrom(opposite *View) bool {
-	bothOwn := v.Owned() && opposite.Owned() && v.Adopted == opposite.Adopted
-	return bothOwn && v.Hold == nil && v.Generation <= opposite.Generation
-}
-
 // Moved reports whether the clients use the target of the direction.
 func (v *View) Moved() bool { return v.OnTarget != v.reverse }
 

@@ -50,7 +50,7 @@ type Observation struct {
 	StatusAt    time.Time                               // before the status was read
 	Checkpoints map[route.Partition]*offsets.Checkpoint // must not be changed; see offsets.View
 	Route       offsets.Route
-	Promotions  *topicstate.State // from before the logs were read
+	Promotions  *topicstate.Table // from before the logs were read
 	Gaps        map[string][]offsets.Gap
 	// Keys has the compacted partitions that are suspect, or whose keys differ.
 	Keys map[route.Partition]keys.Verdict

@@ -60,7 +60,7 @@ type Deps struct {
 	Keys           *keys.Job
 	Source, Target *boundary.Cluster
 	AddsPartitions bool // see Observation
-	Promotions     func() *topicstate.State
+	Promotions     func() *topicstate.Table
 	Gaps           GapTable
 	// Search returns Observation.Search. It does no I/O.
 	Search func(*Observation) Search
@@ -110,7 +110,7 @@ func (o *Observer) Topics(ctx context.Context) (map[string]Topic, error) {
 		return nil, err
 	}
 
-	for _, state := range []*topicstate.State{before, o.deps.Promotions()} {
+	for _, state := range []*topicstate.Table{before, o.deps.Promotions()} {
 		for name, rebuild := range state.Rebuilds {
 			if state.StoppedByRebuild(name) {
 				mirrored[name] = cmp.Or(mirrored[name], Topic{Target: rebuild.Target, Partitions: int32(len(rebuild.Ends))})

@@ -58,7 +58,7 @@ func (l *Lineage) Record(ctx context.Context) error {
 		changed := map[string]string{}
 		for i := range all {
 			target := all[i].TargetTopic
-			own := lineage.Promotion{Cluster: source, Topic: all[i].Topic, Plan: all[i].Plan}
+			own := lineage.Promotion{Cluster: source, Topic: all[i].Topic, Plan: all[i].Plan, Generation: all[i].Generation}
 			others := slices.DeleteFunc(lineage.Promoted(stored[target]), func(p lineage.Promotion) bool {
 				return p.Topic == own.Topic && p.From(source)
 			})
@@ -164,7 +164,7 @@ func (l *Lineage) SelectedPromoted(ctx context.Context, allRoutes bool) (topics 
 			return nil, err
 		}
 		for name, p := range promotions {
-			if p.Plan >= latest[name].Plan {
+			if p.Generation >= latest[name].Generation {
 				latest[name] = p
 			}
 		}

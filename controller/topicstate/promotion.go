@@ -14,21 +14,23 @@ import (
 // KindPromote is Promotion.Kind after a planned cutover.
 const KindPromote = "promote"
 
-// kindFailback is the Kind of a topic that was created on the target, so that this direction has never promoted it.
-const kindFailback = "failback"
-
-// Promotion is the stored state of a promoted topic.
+// Promotion describes the cutover that has moved a topic to the target.
 type Promotion struct {
-	Target     string        `json:"target"`
-	Kind       string        `json:"kind"`
-	Plan       string        `json:"plan"`
-	At         time.Time     `json:"at"`
-	SourceID   route.TopicID `json:"source_topic_id"`
-	TargetID   route.TopicID `json:"target_topic_id"`
-	Recorded   bool          `json:"recorded"`           // the workers are fenced, so each partition has its ending
-	Failback   string        `json:"failback,omitempty"` // the ID of the plan that has handed the topic to the opposite direction
-	Retired    time.Time     `json:"retired,omitzero"`
-	Partitions []Offsets     `json:"partitions"` // by number
+	// State and Target repeat those of the Record. A Change ignores them.
+	State  `json:"-"`
+	Target string `json:"-"`
+
+	Kind     string        `json:"kind"`
+	Plan     string        `json:"plan"` // empty for a topic that was created on the target
+	At       time.Time     `json:"at"`   // only for reports, like RetiredAt
+	SourceID route.TopicID `json:"source_topic_id"`
+	TargetID route.TopicID `json:"target_topic_id"`
+	Recorded bool          `json:"recorded"` // the workers are fenced, so each partition has its ending
+
+	Failback   string    `json:"failback,omitempty"` // the ID of the plan that has handed the topic to the opposite direction
+	RetiredAt  time.Time `json:"retired_at,omitzero"`
+	Partitions []Offsets `json:"partitions"` // by number
+
 	// Rebuilt is stored before a rebuild stops or deletes the topic on the source, and is removed when the topic is
 	// failed back. It is not part of the plan, because another plan has to create the topic if this one ends early.
 	Rebuilt *Definition `json:"rebuilt,omitempty"`
@@ -41,20 +43,18 @@ func (p *Promotion) Clone() *Promotion {
 	return &next
 }
 
-// Rebuilding reports whether a rebuild of a topic that was failed back has begun, and is neither done nor given up.
-func (p *Promotion) Rebuilding() bool {
-	return p.Failback != "" && p.Rebuilt != nil && p.Retired.IsZero()
-}
+// Settled reports whether the topic has left the phase Promoted. The source is then no longer watched.
+func (p *Promotion) Settled() bool { return p.Phase != Promoted }
 
-// Settled reports whether an operator has failed the topic back or retired it. The source is then no longer watched.
-func (p *Promotion) Settled() bool { return p.Failback != "" || !p.Retired.IsZero() }
+// FailedBack reports whether the opposite direction has written to the source since the cutover, so that the cutover
+// offsets are outdated. That stays true after a retirement.
+func (p *Promotion) FailedBack() bool { return p.Failback != "" || p.Plan == "" }
+
+// Rebuilding reports whether a rebuild of a topic that was failed back has begun, and is neither done nor given up.
+func (p *Promotion) Rebuilding() bool { return p.Phase == Mirrored && p.Rebuilt != nil }
 
 // Planned reports whether a promote has moved the topic, so that the source had no stranded tail.
 func (p *Promotion) Planned() bool { return p.Kind == KindPromote }
-
-// StandbyRetired reports whether the topic was retired after its failback. The opposite direction has written to the
-// source since the cutover, so the cutover offsets are outdated.
-func (p *Promotion) StandbyRetired() bool { return p.Failback != "" && !p.Retired.IsZero() }
 
 // Written returns the number of source offsets that producers have written since the cutover, or 0 if the topic is
 // settled.

@@ -17,16 +17,16 @@ type Rebuild struct {
 	Definition *Definition `json:"definition,omitempty"`
 }
 
-// RebuildOf returns the rebuild of a topic that is not promoted, or nil. s may be nil.
-func (s *State) RebuildOf(topic string) *Rebuild {
-	if s == nil || s.Promoted[topic] != nil {
+// RebuildOf returns the rebuild of a topic that is not promoted, or nil. t may be nil.
+func (t *Table) RebuildOf(topic string) *Rebuild {
+	if t == nil || t.Promoted[topic] != nil {
 		return nil
 	}
-	return s.Rebuilds[topic]
+	return t.Rebuilds[topic]
 }
 
 // StoppedByRebuild returns Rebuild.Stopped for a topic that is not promoted.
-func (s *State) StoppedByRebuild(topic string) bool {
-	rebuild := s.RebuildOf(topic)
+func (t *Table) StoppedByRebuild(topic string) bool {
+	rebuild := t.RebuildOf(topic)
 	return rebuild != nil && rebuild.Stopped
 }

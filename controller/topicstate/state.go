@@ -1,93 +1,133 @@
 package topicstate
 
 import (
-	"cmp"
-	"maps"
+	"fmt"
 	"slices"
-
-	"github.com/causeway-mirror/causeway/controller/boundary"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Patterns states which direction of a route discovers the new topics that match the route's patterns.
-type Patterns string
+// This file has all states of a topic, and all transitions between them.
+//
+//	(none) --Select--> mirrored --Promote--> promoted --Retire--> retired
+//	                    |  ^ |                   |                 |  ^
+//	                    |  +-|--Failback, Undo---+-----------------+  |
+//	                    |    +------------Retire----------------------+
+//	                    +--Delete--> deleted --Select--> mirrored
 
-// The values of Patterns.
+// Phase says whether a topic has a standby.
+type Phase string
+
+// The phases.
 const (
-	PatternsHere     Patterns = "here"     // the default of a forward direction
-	PatternsPromoted Patterns = "promoted" // the whole route was promoted, so neither direction discovers topics
-	PatternsOpposite Patterns = "opposite" // the default of a reverse direction
+	None     Phase = ""         // there is no record
+	Mirrored Phase = "mirrored" // the topic is copied from the active cluster to the other one
+	Promoted Phase = "promoted" // the topic has moved, and the cluster that it has left is still watched
+	Retired  Phase = "retired"  // the topic has moved, and the cluster that it has left is given up
+	Deleted  Phase = "deleted"  // the active cluster no longer has the topic; the other cluster keeps its copy
 )
 
-func defaultPatterns(r route.Route) Patterns {
-	if r.Direction == route.Reverse {
-		return PatternsOpposite
-	}
-	return PatternsHere
-}
+// Side is one of the two clusters of a direction.
+type Side string
 
-// State is an immutable copy of the stored rows. The maps are by source topic.
+// The sides.
+const (
+	Source Side = "source"
+	Target Side = "target"
+)
+
+// State is the state of a topic. The zero value means that there is no record.
 type State struct {
-	Promoted map[string]*Promotion
-	Returned map[string]*boundary.Returned
-	Rebuilds map[string]*Rebuild
-	Patterns Patterns
-	// Unrelated holds the topics that the target had at the first promotion, that the route's patterns match, and that
-	// are no copies. It is by target topic. TargetListed is true once they are stored.
-	Unrelated    map[string]bool
-	TargetListed bool
+	// Generation grows with each transition. Like a leader epoch, it orders two states without a clock.
+	Generation int64 `json:"generation"`
+	Active     Side  `json:"active"` // the cluster that applications use
+	Phase      Phase `json:"phase"`
 }
 
-// Change has the rows that Store.Update replaces. A nil entry deletes its row, and empty Patterns stay as they are.
-// Unrelated topics are only added.
-type Change State
+// Event causes a transition.
+type Event string
 
-func (s *State) with(change Change) *State {
-	unrelated := maps.Collect(maps.All(s.Unrelated))
-	maps.Copy(unrelated, change.Unrelated)
-	return &State{
-		Promoted:     changed(s.Promoted, change.Promoted),
-		Returned:     changed(s.Returned, change.Returned),
-		Patterns:     cmp.Or(change.Patterns, s.Patterns),
-		Unrelated:    unrelated,
-		TargetListed: s.TargetListed || change.TargetListed,
-		Rebuilds:     changed(s.Rebuilds, change.Rebuilds),
+// The events.
+const (
+	Select   Event = "select"  // discovery or an operator adds a topic of the source
+	Promote  Event = "promote" // a promote or a failover
+	Undo     Event = "undo"
+	Failback Event = "failback"
+	Retire   Event = "retire"
+	Delete   Event = "delete" // discovery finds that the source no longer has the topic
+)
+
+// position is a State without its generation.
+type position struct {
+	active Side
+	phase  Phase
+}
+
+// transitions lists what each event does. The opposite direction has the same table, with the sides exchanged. A topic
+// of the forward direction counts as mirrored while it has no record, so Promote and Delete apply to it.
+var transitions = map[Event]struct {
+	from []position
+	to   position
+}{
+	Select:   {from: []position{{}, {Source, Deleted}, {Target, Deleted}}, to: position{Source, Mirrored}},
+	Promote:  {from: []position{{}, {Source, Mirrored}}, to: position{Target, Promoted}},
+	Undo:     {from: []position{{Target, Promoted}, {Target, Retired}}, to: position{Source, Mirrored}},
+	Failback: {from: []position{{Target, Promoted}, {Target, Retired}}, to: position{Target, Mirrored}},
+	Retire:   {from: []position{{Target, Promoted}, {Target, Mirrored}, {Target, Deleted}}, to: position{Target, Retired}},
+	Delete:   {from: []position{{}, {Source, Mirrored}}, to: position{Source, Deleted}},
+}
+
+// After returns the state after an event, or an error if the event does not apply. An event that has already had its
+// effect changes nothing, so a step can be repeated. other is the state in the opposite direction's copy, or the zero
+// value if that is unknown. A new state is newer than both.
+func (s State) After(event Event, other State) (State, error) {
+	transition := transitions[event]
+	switch now := (position{s.Active, s.Phase}); {
+	case now == transition.to:
+		return s, nil
+	case !slices.Contains(transition.from, now):
+		return s, fmt.Errorf("%s does not apply to a topic that is %s", event, s)
 	}
+	generation := max(s.Generation, other.Generation) + 1
+	return State{Generation: generation, Active: transition.to.active, Phase: transition.to.phase}, nil
 }
 
-func changed[V any](old, changes map[string]*V) map[string]*V {
-	next := make(map[string]*V, len(old))
-	maps.Copy(next, old)
-	maps.Copy(next, changes)
-	maps.DeleteFunc(next, func(_ string, value *V) bool { return value == nil })
-	return next
-}
-
-// Unsettled returns the promoted topics that are neither failed back nor retired, sorted.
-func (s *State) Unsettled() []string {
-	names := slices.Sorted(maps.Keys(s.Promoted))
-	return slices.DeleteFunc(names, func(name string) bool { return s.Promoted[name].Settled() })
-}
-
-// Supersedes reports whether this direction has promoted a topic after a promotion of the opposite direction.
-// Applications then use the target of this direction.
-func (s *State) Supersedes(opposite *Promotion) bool {
-	own := s.Promoted[opposite.Target]
-	if own == nil || own.Failback != "" {
-		return false
+// Newest returns the state of a topic according to both copies of its record. The higher generation wins. Both arguments
+// and the result have the sides of the own direction.
+func Newest(own, other State) State {
+	switch {
+	case own.Active == Target && own.Phase != Mirrored && other.Is(Source, Mirrored):
+		// A failback to this direction would have changed the own copy too. The other copy therefore dates from before
+		// the loss of this direction's state, whose generations have started again.
+		return own
+	case other.Generation > own.Generation:
+		return other
+	case other.Generation == own.Generation && other.Phase == Retired && own.Phase != Retired:
+		return other // each cluster was lost in turn, and the operator has then given up one of them
 	}
-	// A retirement can add the row of a topic that was created on the target. Its time is not that of a move.
-	return opposite.Kind == kindFailback || own.At.After(opposite.At)
+	return own
 }
 
-// Select returns the promotions of some topics.
-func (s *State) Select(selected func(topic string) bool) map[string]*Promotion {
-	promoted := maps.Clone(s.Promoted)
-	maps.DeleteFunc(promoted, func(name string, _ *Promotion) bool { return !selected(name) })
-	return promoted
+// Is reports whether a topic is active on a cluster, and is in a phase.
+func (s State) Is(active Side, phase Phase) bool { return s.Active == active && s.Phase == phase }
+
+// Stopped reports whether a cutover has taken the topic away from the direction, which must therefore not copy it.
+func (s State) Stopped() bool {
+	return s.Active == Target || s.Phase == Promoted || s.Phase == Retired
 }
 
-// Rebuilt returns the definition of a topic whose rebuild has begun, or nil.
-func (s *State) Rebuilt(topic string) *Definition {
-	return cmp.Or(s.Promoted[topic], &Promotion{}).Rebuilt
+// Flipped returns the state with the sides of the opposite direction.
+func (s State) Flipped() State {
+	switch s.Active {
+	case Source:
+		s.Active = Target
+	case Target:
+		s.Active = Source
+	}
+	return s
+}
+
+func (s State) String() string {
+	if s.Phase == None {
+		return "without a record"
+	}
+	return fmt.Sprintf("%s and active on the %s", s.Phase, s.Active)
 }

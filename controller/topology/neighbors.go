@@ -10,7 +10,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
-	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -27,16 +26,12 @@ type Catalog interface {
 	Add(ctx context.Context, spec route.Spec) error
 	// Remove removes a reverse direction, or a forward direction together with its reverse direction.
 	Remove(ctx context.Context, id route.ID) error
-	// SetShare changes the Share of a reverse direction.
-	SetShare(ctx context.Context, reverse route.ID, share route.Share) error
+	// SetUse stores the use of a direction in the catalog of its source.
+	SetUse(ctx context.Context, id route.ID, source string, use route.Use) error
 	// SetOriginalNames changes the OriginalNames of a reverse direction. The direction then restarts in every process.
 	SetOriginalNames(ctx context.Context, reverse route.ID, originals map[string]string) error
 	// Reverse describes the reverse direction of a route. It does no I/O.
 	Reverse(name string) route.ReverseState
-	// ReadPromotions reads the promotions of a direction that a catalog has, without starting that direction.
-	ReadPromotions(ctx context.Context, id route.ID) (*topicstate.State, error)
-	// SetRetirement stores a retirement in the catalog of the route's configured target.
-	SetRetirement(ctx context.Context, name, target string, retired route.Retirement) error
 	// CreateState lets the routes into a target start again after that cluster was replaced.
 	CreateState(ctx context.Context, target string) error
 }
@@ -61,7 +56,7 @@ func (d *Direction) mayDiscover(ctx context.Context, promoting []metasync.Topic)
 	if err != nil {
 		return func(string) bool { return true }
 	}
-	return d.Topics.MayDiscover(activity.Discovers, promoting)
+	return d.Topics.MayDiscover(!activity.Ended, promoting)
 }
 
 // Neighbors is the view that one direction has of all routes of its deployment. All fields are required.

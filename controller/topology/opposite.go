@@ -11,7 +11,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/observe"
-	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -271,34 +270,17 @@ func (o *Opposite) Select(targets []string) (map[string]string, error) {
 		return nil, err
 	}
 
-	// A copy-only topic always belongs to the forward direction.
-	reversed := o.routes.Own.Name.Direction == route.Reverse
-	var ofForward map[string]route.CopyOnly
-	if forward, running := o.routes.Running(o.id()); reversed && running {
-		ofForward = forward.Topics.CopyOnly()
-	}
-
 	own := o.routes.Own.Topics
 	conflicts := o.Others().Conflicts
 	sources := map[string]string{}
 	for _, target := range targets {
 		name := rules.TargetName(target)
-		copyOnly := own.IsCopyOnlyTarget(target) || name != "" && own.CopyOnlyByConfig(name) != ""
-		switch {
-		case reversed && (copyOnly || ofForward[target] != ""):
-			continue // an empty name would stop the topic in the forward direction
-		case copyOnly && rules.Selects(target):
-			sources[target] = ""
+		if name == "" || !rules.Selects(target) || conflicts[target] != nil {
 			continue
 		}
-
-		allowed := rules.Selects(target) && rules.Permit(target, name) == nil
-		if !allowed || own.CheckMapping(name, target) != nil {
-			continue
-		}
-		sources[target] = name
-		if conflicts[target] != nil {
-			sources[target] = ""
+		copyOnly := own.IsCopyOnlyTarget(target) || own.CopyOnlyByConfig(name) != ""
+		if !copyOnly && rules.Permit(target, name) == nil && own.CheckMapping(name, target) == nil {
+			sources[target] = name
 		}
 	}
 	return sources, nil
@@ -306,12 +288,11 @@ func (o *Opposite) Select(targets []string) (map[string]string, error) {
 
 // Prepare implements cutover.Opposite.
 func (o *Opposite) Prepare(ctx context.Context, topics map[string]observe.Topic) error {
-	if stored := o.Reverse(); stored.Whole {
-		if err := o.SetRetirement(ctx, route.Retirement{Pending: stored.Pending}); err != nil {
+	if _, exists := o.Manager(); !exists && o.id().Direction == route.Reverse { // it has no topics yet
+		if err := o.SetUses(ctx, route.Uses{Reverse: route.Unlisted}); err != nil {
 			return err
 		}
 	}
-
 	spec, exists, err := o.spec()
 	if err != nil {
 		return err
@@ -344,12 +325,20 @@ func (o *Opposite) Manager() (m *cutover.Manager, exists bool) {
 	return m, exists
 }
 
-// SetShare implements cutover.Opposite.
-func (o *Opposite) SetShare(ctx context.Context, share route.Share) error {
-	if e, _ := o.routes.entry(o.reverseID()); e.Share == share {
+// SetUses implements cutover.Opposite. Only the forward direction may call it.
+func (o *Opposite) SetUses(ctx context.Context, next route.Uses) error {
+	own := o.routes.Own.Name
+	now := o.Reverse().Uses
+	// The use of the forward direction is stored on the source, and has no effect unless the reverse direction is listed.
+	if next.Reverse == route.Listed && next.Forward != now.Forward {
+		if err := o.routes.Catalog.SetUse(ctx, own.ID(), own.Source, next.Forward); err != nil {
+			return err
+		}
+	}
+	if next.Reverse == now.Reverse {
 		return nil
 	}
-	return o.routes.Catalog.SetShare(ctx, o.reverseID(), share)
+	return o.routes.Catalog.SetUse(ctx, o.reverseID(), own.Target, next.Reverse)
 }
 
 // RemoveReverse implements cutover.Opposite.
@@ -359,20 +348,6 @@ func (o *Opposite) RemoveReverse(ctx context.Context) error {
 
 // Reverse implements cutover.Opposite.
 func (o *Opposite) Reverse() route.ReverseState { return o.routes.Catalog.Reverse(o.id().Name) }
-
-// ReadReverse implements cutover.Opposite.
-func (o *Opposite) ReadReverse(ctx context.Context) (*topicstate.State, error) {
-	return o.routes.Catalog.ReadPromotions(ctx, o.reverseID())
-}
-
-// SetRetirement implements cutover.Opposite. Only the forward direction may call it.
-func (o *Opposite) SetRetirement(ctx context.Context, retired route.Retirement) error {
-	stored := o.Reverse()
-	if o.resolve == nil || stored.Whole == retired.Whole && slices.Equal(stored.Pending, retired.Pending) {
-		return nil
-	}
-	return o.routes.Catalog.SetRetirement(ctx, o.id().Name, o.routes.Own.Name.Target, retired)
-}
 
 // ForwardDocuments gives a reverse direction read-only access to the documents of the forward direction.
 func (o *Opposite) ForwardDocuments() offsets.DocumentStore {

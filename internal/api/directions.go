@@ -181,42 +181,26 @@ func (p directionPair) findTopic(name string) (direction *HostedRoute, known boo
 }
 
 // findStoppedTopic is findTopic for a topic that no direction is known to mirror. unknown is the error of a direction
-// that may mirror it. The wrong direction would copy the standby's records to the active cluster, so only a promotion
+// that may mirror it. The wrong direction would copy the standby's records to the active cluster, so only a record
 // decides without a response from both directions.
 func (p directionPair) findStoppedTopic(name string, unknown error) (direction *HostedRoute, known bool, err error) {
-	histories := map[route.Direction]cutover.TopicHistory{}
+	var newest cutover.TopicHistory
 	for _, candidate := range p.both() {
 		var stored cutover.TopicHistory
 		_, getErr := p.get(candidate, placementPath+"/"+url.PathEscape(name), &stored)
-		if stored.Promoted {
-			return candidate, true, nil
+		if stored.Known && stored.Generation >= newest.Generation {
+			newest = stored
 		}
-		histories[candidate.Direction] = stored
 		unknown = cmp.Or(unknown, getErr)
 	}
 
-	forward := histories[route.Forward]
-	reverse := histories[route.Reverse]
-	var last route.Direction
 	switch {
-	case forward.HandedOver:
-		last = route.Reverse
-	case reverse.HandedOver:
-		last = route.Forward
-	case unknown != nil:
+	case newest.Generation == 0 && unknown != nil:
 		return nil, false, unknown
-	case forward.Checkpointed: // the reverse direction may still have the checkpoints of an earlier round trip
-		last = route.Forward
-	case reverse.Checkpointed:
-		last = route.Reverse
-	case forward.Excluded: // a failback of the whole route copies the exclusion to the opposite direction
-		last = route.Forward
-	case reverse.Excluded:
-		last = route.Reverse
-	default:
+	case !newest.Known:
 		return p.first, false, nil
 	}
-	return p.direction(last), true, nil
+	return p.direction(newest.Direction), true, nil
 }
 
 // serveForTopic passes the request to the direction that has a topic.

@@ -47,15 +47,15 @@ type pastCutovers struct {
 }
 
 func (c pastCutovers) TopicHistory(_ context.Context, name string) (cutover.TopicHistory, error) {
-	stopped := cutover.TopicHistory{Checkpointed: true, Excluded: true}
-	handedOver := cutover.TopicHistory{HandedOver: true, Checkpointed: true, Excluded: true}
+	in := func(direction route.Direction, generation int64) cutover.TopicHistory {
+		return cutover.TopicHistory{Known: true, Direction: direction, Generation: generation}
+	}
 	return map[string][2]cutover.TopicHistory{
-		"removed":       {handedOver, stopped},
-		"returned":      {stopped, handedOver},
-		"promoted-back": {handedOver, {Promoted: true}},
-		"never-moved":   {stopped, {Excluded: true}},
-		"never-copied":  {{Excluded: true}, {Excluded: true}},
-		"created-on-b":  {{Excluded: true}, stopped},
+		"removed":       {in(route.Reverse, 2), in(route.Reverse, 2)},
+		"returned":      {in(route.Forward, 4), in(route.Forward, 4)},
+		"promoted-back": {in(route.Reverse, 2), in(route.Reverse, 3)},
+		"never-moved":   {in(route.Forward, 0), {}},
+		"created-on-b":  {in(route.Reverse, 1), in(route.Reverse, 1)},
 	}[name][c.direction], nil
 }
 
@@ -183,7 +183,7 @@ func TestStoppedTopicBelongsToTheDirectionThatHadItLast(t *testing.T) {
 		}
 		for topic, direction := range map[string]string{
 			"removed": "reverse", "promoted-back": "reverse", "created-on-b": "reverse",
-			"returned": "forward", "never-moved": "forward", "never-copied": "forward",
+			"returned": "forward", "never-moved": "forward",
 		} {
 			s.addTopic(t, topic)
 			require.Equal(t, direction, s.applied(), "add %s, listed: %v", topic, listed)

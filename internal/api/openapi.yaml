@@ -1452,7 +1452,6 @@ components:
         like: {type: string, nullable: true, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
         offsets_group: {type: string, nullable: true, description: The group under which ZooKeeper stores the checkpoints.}
         original_names: {type: object, nullable: true, description: 'Only in the backup of a reverse direction: the source topics of the target topics whose names the rules alone do not reverse.', additionalProperties: {type: string, nullable: true}}
-        share: {type: string, nullable: true, enum: ['', some, all, null], description: 'Only in the backup of a reverse direction, which has some or all topics of the route.'}
     RouteInfo:
       type: object
       required: [name, source, target, origin, direction, listed, has_opposite, paused, state, reason, status]
@@ -1838,17 +1837,14 @@ components:
       required: [topics]
       properties:
         topics: {type: array, items: {$ref: '#/components/schemas/PlacedTopic'}}
-        unmirrored: {type: array, items: {$ref: '#/components/schemas/PlacedTopic'}, description: 'The new topics that only the target has, and that neither direction mirrors.'}
-        unmirrored_error: {type: string, description: Why unmirrored may be outdated.}
         discovery_error: {type: string, description: Why the requested discovery has failed.}
     TopicHistory:
       type: object
-      required: [promoted, handed_over, checkpointed, excluded]
+      required: [known, direction, generation]
       properties:
-        promoted: {type: boolean, description: 'The direction has promoted the source topic, and has not failed it back.'}
-        handed_over: {type: boolean, description: A failback has made the name a source topic of the opposite direction.}
-        checkpointed: {type: boolean, description: The direction has a checkpoint for the first partition of the source topic.}
-        excluded: {type: boolean, description: An operator or a cutover has excluded the source topic from discovery.}
+        known: {type: boolean, description: 'The route mirrors the topic, or has mirrored it.'}
+        direction: {type: string, enum: [forward, reverse], description: 'The direction that mirrors the topic, has mirrored it last, or has promoted it.'}
+        generation: {type: integer, description: 'It grows with each cutover of the topic. Of two responses, that with the higher one is right.'}
     PlacedTopic:
       type: object
       required: [topic, target_topic, stage]
@@ -2142,13 +2138,14 @@ components:
         next: {$ref: '#/components/schemas/Next'}
     Promotion:
       type: object
-      required: [topic, target_topic, kind, plan, at, failed_back, stranded, partitions]
+      required: [topic, target_topic, kind, plan, at, generation, failed_back, stranded, partitions]
       properties:
         topic: {type: string}
         target_topic: {type: string}
-        kind: {type: string, enum: [promote, failover]}
+        kind: {type: string, enum: ['', promote, failover], description: Empty for a topic that was created on the target.}
         plan: {type: string}
         at: {type: string, format: date-time}
+        generation: {type: integer, format: int64, description: It grows with each cutover of the topic.}
         failed_back: {type: boolean, description: 'True if a failback has handed the topic to the opposite direction.'}
         stranded: {type: integer, format: int64, description: 'The source offsets after the cutover offsets, or -1 if the old source could not be read.'}
         retired: {type: string, format: date-time, description: 'When the move was declared final. Absent otherwise.'}

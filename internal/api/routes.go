@@ -245,12 +245,6 @@ func checkDirection(spec *route.Spec, restore bool) error {
 		}
 	case len(spec.OriginalNames) > 0:
 		return &route.InvalidError{Key: "original_names", Value: spec.OriginalNames, Reason: "must be omitted, because only a failback sets it"}
-	case spec.Share != route.ShareNone:
-		return &route.InvalidError{
-			Key:    "share",
-			Value:  spec.Share,
-			Reason: "must be omitted, because only a failback sets it",
-		}
 	}
 	return nil
 }

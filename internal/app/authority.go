@@ -23,30 +23,32 @@ func (d *directory) forbidden(ctx context.Context, f *config.Route, targets map[
 			found[topic] = err
 		}
 	}
-	if id := f.RouteName().ID(); id.Direction == route.Reverse {
-		for _, topic := range d.Reverse(id.Name).Pending {
-			if _, starting := targets[topic]; starting {
-				found[topic] = fmt.Errorf("topic %s is %w: it was retired", topic, route.ErrNotAllowed)
-			}
-		}
-	}
-	if !f.NeedsPromotion() {
+	id := f.RouteName().ID()
+	if id.Direction == route.Forward {
 		return found, nil
 	}
-	name := f.RouteName().ID().Name
-	forward, running := d.Route(route.ID{Name: name})
+
+	forward, running := d.Route(id.Opposite())
+	if !running && !f.NeedsPromotion() {
+		return found, nil
+	}
 	if !running {
 		return nil, fmt.Errorf("cannot read the promoted topics of route %s, because its forward direction is not running; "+
-			"correct that route, or add its clusters in the opposite order to runtime_routes.allow", name)
+			"correct that route, or add its clusters in the opposite order to runtime_routes.allow", id.Name)
 	}
-	promoted, err := topicstate.Promoted(ctx, forward.backend.Store, forward.initial.RouteName(), slices.Collect(maps.Values(targets)))
+	states, err := topicstate.Read(ctx, forward.backend.Store, slices.Collect(maps.Values(targets)))
 	if err != nil {
-		return nil, fmt.Errorf("route %s: %w", name, err)
+		return nil, fmt.Errorf("route %s: %w", id.Name, err)
 	}
+
 	for topic, target := range targets {
-		if !promoted.Covers(target) && found[topic] == nil {
+		switch state := states[target]; {
+		case found[topic] != nil:
+		case state.Phase == topicstate.Retired:
+			found[topic] = fmt.Errorf("topic %s is %w: it was retired", topic, route.ErrNotAllowed)
+		case state.Active != topicstate.Target && f.NeedsPromotion():
 			found[topic] = fmt.Errorf("topic %s is %w: runtime_routes.allow does not cover it, and route %s has not promoted it",
-				topic, route.ErrNotAllowed, name)
+				topic, route.ErrNotAllowed, id.Name)
 		}
 	}
 	return found, nil

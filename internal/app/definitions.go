@@ -26,7 +26,7 @@ type definitions struct {
 func (d *definitions) entries() map[route.ID]route.Entry {
 	all := map[route.ID]route.Entry{}
 	for i := range d.stored {
-		if !d.retirementOf(&d.stored[i]).Whole {
+		if d.stored[i].Direction == route.Forward || d.useOf(&d.stored[i]) != route.Stopped {
 			all[d.stored[i].ID()] = route.Entry{Spec: d.stored[i], Origin: route.OriginAPI}
 		}
 	}
@@ -36,27 +36,25 @@ func (d *definitions) entries() map[route.ID]route.Entry {
 	return all
 }
 
-// retirementOf returns what a direction must no longer do. Only the catalog of its source can retire a reverse direction.
-func (d *definitions) retirementOf(spec *route.Spec) route.Retirement {
+// useOf returns what the catalog of a direction's source says about that direction.
+func (d *definitions) useOf(spec *route.Spec) route.Use {
 	for _, c := range d.catalogs {
-		if spec.Direction == route.Reverse && c.location == d.file.Coordination.StateLocation(spec.Source) {
-			return c.stored.Retired[spec.Name]
+		if c.location == d.file.Coordination.StateLocation(spec.Source) {
+			return c.stored.Uses[spec.ID().StorageKey()]
 		}
 	}
-	return route.Retirement{}
+	return route.Listed
 }
 
-// isNeeded reports whether a storage key belongs to anything but the reverse direction of a retired route.
+// usesOf returns the uses of both directions of a route.
+func (d *definitions) usesOf(forward *route.Spec) route.Uses {
+	reverse := route.Spec{Name: forward.Name, Direction: route.Reverse, Source: forward.Target}
+	return route.Uses{Forward: d.useOf(forward), Reverse: d.useOf(&reverse)}
+}
+
+// isNeeded reports whether a storage key belongs to anything but a reverse direction that was stopped.
 func (d *definitions) isNeeded(key string) bool {
-	for _, c := range d.catalogs {
-		for name, retired := range c.stored.Retired {
-			reverse := route.ID{Name: name, Direction: route.Reverse}
-			if c.inUse && retired.Whole && reverse.StorageKey() == key {
-				return false
-			}
-		}
-	}
-	return true
+	return !slices.ContainsFunc(d.catalogs, func(c *catalog) bool { return c.inUse && c.stored.Uses[key] == route.Stopped })
 }
 
 // countRoutes returns the number of routes that run with a file and a catalog.
@@ -132,7 +130,7 @@ func (d *definitions) updateExpected(c *catalog) {
 	c.named = slices.ContainsFunc(d.catalogs, func(other *catalog) bool {
 		return other.inUse && slices.ContainsFunc(other.stored.OtherTargets[c.location], d.isNeeded)
 	})
-	holdsRoutes := slices.ContainsFunc(c.stored.Routes, func(spec route.Spec) bool { return !d.retirementOf(&spec).Whole })
+	holdsRoutes := slices.ContainsFunc(c.stored.Routes, func(spec route.Spec) bool { return d.useOf(&spec) != route.Stopped })
 	c.expected = !errors.Is(c.err, errNoTarget) &&
 		(c.named || holdsRoutes || !d.anyRead() && !errors.Is(c.err, ErrNoState))
 	if c.err != nil && (c.named && !wasNamed || c.expected && !wasExpected) {

@@ -38,22 +38,21 @@ type listing struct {
 // describe returns one direction of a route as operators see it. Both directions have the name and the origin of the
 // route. A direction without topics is not listed, so a route looks the same before and after a failback, apart from the
 // order of its clusters.
-func describe(id route.ID, all map[route.ID]route.Entry) api.HostedRoute {
+func describe(id route.ID, all map[route.ID]route.Entry, uses route.Uses) api.HostedRoute {
 	opposite, hasOpposite := all[id.Opposite()]
 	hosted := api.HostedRoute{Entry: all[id], HasOpposite: hasOpposite}
 	switch {
 	case !hasOpposite:
 		hosted.Listed = true
 	case id.Direction == route.Forward:
-		hosted.Listed = opposite.Share != route.ShareAll
+		hosted.Listed = uses.Forward == route.Listed || uses.Reverse != route.Listed
 	default:
-		hosted.Listed = hosted.Share != route.ShareNone
+		hosted.Listed = uses.Reverse == route.Listed
 		hosted.Entry = opposite
 		hosted.Direction = route.Reverse
 		hosted.Source = opposite.Target
 		hosted.Target = opposite.Source
 	}
-	hosted.Share = route.ShareNone
 	return hosted
 }
 

@@ -7,10 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -90,40 +88,16 @@ func (e *routeEditor) CreateState(ctx context.Context, target string) error {
 	return e.changeOn(ctx, target, func(*coordination.StoredRoutes, *config.File) error { return nil })
 }
 
-// SetRetirement implements controlplane.Routes.
-func (e *routeEditor) SetRetirement(ctx context.Context, name, target string, retired route.Retirement) error {
-	if len(e.catalogs) == 0 { // such a process has no reverse direction
-		return nil
-	}
-	return e.changeOn(ctx, target, func(c *coordination.StoredRoutes, _ *config.File) error {
-		c.Retired = maps.Collect(maps.All(c.Retired))
-		c.Retired[name] = retired
-		if !retired.Whole && len(retired.Pending) == 0 {
-			delete(c.Retired, name)
+// SetUse implements controlplane.Routes.
+func (e *routeEditor) SetUse(ctx context.Context, id route.ID, source string, use route.Use) error {
+	return e.changeOn(ctx, source, func(c *coordination.StoredRoutes, _ *config.File) error {
+		c.Uses = maps.Collect(maps.All(c.Uses))
+		c.Uses[id.StorageKey()] = use
+		if use == route.Listed {
+			delete(c.Uses, id.StorageKey())
 		}
 		return nil
 	})
-}
-
-// ReadPromotions implements controlplane.Routes.
-func (e *routeEditor) ReadPromotions(ctx context.Context, id route.ID) (*topicstate.State, error) {
-	var stored []route.Spec
-	e.supervisor.inspect(func(d *definitions) { stored = slices.Clone(d.stored) })
-	i := slices.IndexFunc(stored, func(spec route.Spec) bool { return spec.ID() == id })
-	if i < 0 {
-		return nil, &route.NotFoundError{What: "route", Name: id.String()}
-	}
-	cfg, err := e.directory.file().ForRoute(&stored[i])
-	if err != nil {
-		return nil, err
-	}
-
-	backend, err := e.process.backend.OpenRoute(ctx, cfg, prometheus.NewRegistry(), e.process.log)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = backend.Close() }() // nothing was written
-	return topicstate.Read(ctx, backend.Store, cfg.RouteName())
 }
 
 // changeOn changes the catalog of the routes into a target.
@@ -134,11 +108,6 @@ func (e *routeEditor) changeOn(ctx context.Context, target string, change edit) 
 		return errNoCatalog
 	}
 	return e.change(ctx, e.catalogs[i], route.ID{}, change)
-}
-
-// SetShare implements controlplane.Routes.
-func (e *routeEditor) SetShare(ctx context.Context, reverse route.ID, share route.Share) error {
-	return e.changeSpec(ctx, reverse, func(spec *route.Spec) { spec.Share = share })
 }
 
 // SetOriginalNames implements controlplane.Routes.
@@ -162,7 +131,8 @@ func (e *routeEditor) changeSpec(ctx context.Context, id route.ID, change func(*
 // copies nothing twice. A reverse direction is removed with its route, and also if the file no longer has that route.
 func (e *routeEditor) Remove(ctx context.Context, id route.ID) error {
 	ids := []route.ID{id}
-	hasReverse := id.Direction == route.Forward && e.catalogOf(id.Opposite()) != nil && !e.directory.Reverse(id.Name).Whole
+	stopped := e.directory.Reverse(id.Name).Uses.Reverse == route.Stopped // its cluster may be switched off
+	hasReverse := id.Direction == route.Forward && e.catalogOf(id.Opposite()) != nil && !stopped
 	if hasReverse && !e.directory.file().Defines(id) {
 		ids = []route.ID{id.Opposite()}
 		if e.catalogOf(id) != nil {

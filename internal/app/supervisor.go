@@ -43,7 +43,6 @@ type slot struct {
 	route   *Route // nil if the route has failed
 	err     error
 	retryAt time.Time
-	pending []string      // route.Retirement.Pending at the latest reconciliation
 	retired bool          // the route is stopping, so the same route needs a new instance if it is added again
 	stop    func()        // nil until the route runs
 	drained chan struct{} // closed when the route's worker has stopped
@@ -196,13 +195,7 @@ func (sv *supervisor) reconcileLocked(ctx context.Context) {
 	wanted := sv.defs.entries()
 	for id, s := range sv.slots {
 		entry, exists := wanted[id]
-		// A worker checks a topic only before it starts it. Without a leader, only a restart of the direction stops a
-		// topic.
-		pending := sv.defs.retirementOf(&entry.Spec).Pending
-		stopsTopics := len(pending) > 0 && !slices.Equal(pending, s.pending)
-		s.pending = pending
-
-		switch current := exists && s.runs(&entry) && !stopsTopics; {
+		switch current := exists && s.runs(&entry); {
 		case s.route == nil && (!current || !time.Now().Before(s.retryAt)):
 			delete(sv.slots, id)
 		case current:
@@ -232,14 +225,11 @@ func (sv *supervisor) reconcileLocked(ctx context.Context) {
 // runs reports whether the slot can continue as the given route. A reload applies the changes to a route of the file.
 func (s *slot) runs(entry *route.Entry) bool {
 	bothInFile := s.entry.Origin == route.OriginFile && entry.Origin == route.OriginFile
-	own := s.entry
-	own.Share = entry.Share // it affects only the listing
-	return !s.retired && (bothInFile || reflect.DeepEqual(&own, entry))
+	return !s.retired && (bothInFile || reflect.DeepEqual(&s.entry, entry))
 }
 
 func (sv *supervisor) buildLocked(ctx context.Context, entry route.Entry) *slot {
 	s := &slot{entry: entry, drained: make(chan struct{}), done: make(chan struct{})}
-	s.pending = sv.defs.retirementOf(&entry.Spec).Pending
 	f, err := sv.defs.file.ForRoute(&entry.Spec)
 	if err != nil {
 		sv.failLocked(s, err)
@@ -326,15 +316,15 @@ func (sv *supervisor) publishLocked() {
 	}
 	wanted := sv.defs.entries()
 	for _, id := range slices.SortedFunc(maps.Keys(wanted), route.ID.Compare) {
-		hosted := describe(id, wanted)
+		uses := sv.defs.usesOf(new(wanted[route.ID{Name: id.Name}].Spec))
+		hosted := describe(id, wanted, uses)
 		onSource := next.unread[next.file.Coordination.StateLocation(hosted.Source)]
-		hosted.ReverseUnknown = !hosted.HasOpposite && mayHoldUnreadRoutes(onSource)
+		hosted.ReverseUnknown = !hosted.HasOpposite && uses.Reverse != route.Stopped && mayHoldUnreadRoutes(onSource)
 		if id.Direction == route.Forward {
-			reverse := route.Spec{Name: id.Name, Direction: route.Reverse, Source: hosted.Target}
 			next.reverse[id.Name] = route.ReverseState{
-				Retirement: sv.defs.retirementOf(&reverse),
-				Stored:     sv.defs.isStored(reverse.ID()),
-				Unread:     hosted.ReverseUnknown,
+				Uses:   uses,
+				Stored: sv.defs.isStored(id.Opposite()),
+				Unread: hosted.ReverseUnknown,
 			}
 		}
 		if s := sv.slots[id]; s != nil && s.runs(new(wanted[id])) {

@@ -57,17 +57,6 @@ func (s Scope) limit(line string) string {
 
 var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
 
-// WithTopics adds `--topics TOPIC` to the commands of a text that would otherwise apply to the whole route.
-func WithTopics(text string) string {
-	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
-		line := strings.Trim(quoted, "`")
-		if !appliesToRoute(line) {
-			return quoted
-		}
-		return "`" + line + topicsPlaceholder + "`"
-	})
-}
-
 // Complete replaces the placeholders of the commands that a text has in backquotes, and limits them to Patterns.
 func (s Scope) Complete(text string) string {
 	namesTopics := strings.Contains(text, topicsPlaceholder) || strings.Contains(text, rebuildPlaceholder)

@@ -35,8 +35,9 @@ type StoredRoutes struct {
 	// OtherTargets holds the storage keys of the routes that the catalogs of other clusters have had, by cluster. If such a
 	// cluster is lost, a new process thus knows that its list of routes may be incomplete.
 	OtherTargets map[string][]string `json:"routes_elsewhere,omitempty"`
-	// Retired holds the retirements of the routes whose forward direction has its state here, by name.
-	Retired map[string]route.Retirement `json:"retired,omitempty"`
+	// Uses holds the directions that read from this cluster and are not listed, by storage key. The state of such a
+	// direction is on the other cluster, and must not be needed to know that.
+	Uses map[string]route.Use `json:"uses,omitempty"`
 }
 
 // Has reports whether a direction is stored and has not been removed.

@@ -132,8 +132,10 @@ func (m *Record) CopiesFrom(cluster *route.ClusterIdentity) bool {
 type Promotion struct {
 	Cluster string `json:"cluster"` // the ID of the source cluster; empty if unknown
 	Topic   string `json:"topic"`
-	Plan    string `json:"plan"`            // the ID of the cutover; IDs sort by time
-	Ended   bool   `json:"ended,omitempty"` // a failback has let the route mirror the topic again
+	Plan    string `json:"plan"` // the ID of the cutover
+	// Generation is that of the topic's record (see package topicstate).
+	Generation int64 `json:"generation"`
+	Ended      bool  `json:"ended,omitempty"` // a failback has let the route mirror the topic again
 }
 
 // From reports whether the topic may be on a source cluster. Deployments with different sources can have routes of the

@@ -10,16 +10,6 @@ const (
 // is used.
 const AllTopics = "*"
 
-// Share is the part of a route that its reverse direction has.
-type Share string
-
-// The shares.
-const (
-	ShareNone Share = ""     // a failback is starting the direction, or the topics have returned; the direction is not listed
-	ShareSome Share = "some" // both directions are listed
-	ShareAll  Share = "all"  // the route's name selects the reverse direction, and the forward direction is not listed
-)
-
 // Spec defines a route that is added at run time, or the reverse direction of any route. In that case, the clusters
 // are exchanged, and the other fields are those of the route.
 //
@@ -44,8 +34,6 @@ type Spec struct {
 	Like string `json:"like,omitempty"`
 	// OffsetsGroup is the consumer group name under which ZooKeeper stores the checkpoints.
 	OffsetsGroup string `json:"offsets_group,omitempty"`
-	// Share is set only in a reverse direction.
-	Share Share `json:"share,omitempty"`
 	// OriginalNames is set only in a reverse direction. It maps topics of the route's target to the source topics that they
 	// were copied from, if the rules alone would reverse their names differently.
 	OriginalNames map[string]string `json:"original_names,omitempty"`
@@ -67,19 +55,33 @@ type Entry struct {
 	Origin string `json:"origin"`
 }
 
-// Retirement is what the reverse direction of a route must no longer do. It is stored with the forward direction, because
-// the state of the reverse direction is on the cluster that is given up.
-type Retirement struct {
-	// Whole is true if all topics are retired. The reverse direction then does not run.
-	Whole bool `json:"whole,omitempty"`
-	// Pending lists the retired source topics of the reverse direction that may still be in its assignment, sorted. No
-	// worker starts them.
-	Pending []string `json:"pending,omitempty"`
+// Use says what the processes do with one direction of a route. It follows from the records of the route's topics.
+type Use string
+
+// The uses.
+const (
+	Listed   Use = ""         // the direction has topics, so the status shows it, and the route's name selects it
+	Unlisted Use = "unlisted" // it runs without topics, for example to discover new ones
+	Stopped  Use = "stopped"  // only a reverse direction; a failback starts it again
+)
+
+// Uses has the Use of both directions. The forward direction is always listed unless the reverse direction is.
+type Uses struct{ Forward, Reverse Use }
+
+// Activity states what a direction still does with its source.
+type Activity struct {
+	// Ended is true if cutovers have left the direction without a topic. The source then has no more influence on the
+	// target, until discovery finds a new topic.
+	Ended bool
+	// Idle is true if the direction also has no promoted topic to watch. Its source may then be switched off.
+	Idle bool
+	// Partial is true for a reverse direction that has only some of the topics that the patterns select.
+	Partial bool
 }
 
 // ReverseState is what the catalogs of a process say about the reverse direction of a route.
 type ReverseState struct {
-	Retirement
+	Uses Uses
 
 	Stored bool // a catalog has the direction, even if it does not run
 	Unread bool // the catalog that would have the direction has not been read

@@ -1339,22 +1339,13 @@
       `causeway groups sync GROUP --force --topics TOPIC --route ROUTE` before you start the application.
 - code: topic_not_mirrored
   severity: info
-  summary: new topics match the route's patterns, but neither direction mirrors them
+  summary: topics match the route's patterns, but neither direction mirrors them
   remedy: >-
-    Copy them to the other cluster with `causeway failback --topics TOPIC --route ROUTE`, or add them to
-    `route.topics.exclude`.
-  details: >-
-    A route discovers topics on only one cluster. These topics were created on the other cluster after a cutover.
+    Run `causeway topics add TOPIC --route ROUTE`, or add the topic to `route.topics.exclude`. The copy follows the records
+    that the other cluster already has in the topic.
   failover: not ready
-  on_promote: warns
   ignorable: true
   of_topics: true
-  in:
-    retire:
-      summary: the retirement gives up the only copy of topics that neither direction mirrors
-      remedy: >-
-        If the topics are needed, copy them before the retirement, as `causeway status --route ROUTE` describes. After the
-        retirement, keep {source} until another route has copied them.
 - code: internal_topics_renamed
   severity: info
   summary: the route renames the internal topics of Kafka Streams applications, which would start on the target without their state
@@ -1961,7 +1952,7 @@
     `causeway failback --rebuild --topics TOPIC --route ROUTE` copies the topics in full, without duplicates.
 - code: topic_created_on_target
   severity: warning
-  summary: topics that match the route's patterns exist only on the target, so the failback copies them in full
+  summary: topics that match the route's patterns were created on {target} after the cutover, so they are copied to {source} too
   remedy: >-
     None. To leave such a topic alone, add it to `route.topics.exclude` first.
   in:
@@ -2092,11 +2083,6 @@
     That direction keeps its state on {source}, so repair that cluster. If it was replaced, run
     `causeway failback --rebuild --topics TOPIC --route ROUTE`. If it is no longer needed, run
     `causeway cutovers retire --topics TOPIC --route ROUTE`.
-- code: topic_on_both_clusters
-  severity: warning
-  summary: both clusters have topics that were never mirrored, so the route leaves them out
-  remedy: >-
-    To mirror such a topic, delete it on {source}, and run `causeway topics add TOPIC --route ROUTE`.
 - code: partitions_missing
   severity: warning
   summary: topics need more partitions on {source}, and the route does not add any

@@ -99,7 +99,6 @@ const (
 	CutoverRewound        Code = "cutover_offsets_rewound"
 	AlreadyMirroredBack   Code = "already_mirrored_back"
 	OppositeStateMissing  Code = "opposite_state_missing"
-	TopicOnBothClusters   Code = "topic_on_both_clusters"
 	PartitionsMissing     Code = "partitions_missing"
 	MarkersRejected       Code = "markers_rejected"
 	TimestampsNotKept     Code = "timestamps_not_kept"

@@ -38,8 +38,6 @@ type Condition struct {
 	Count    int      `json:"count,omitempty"`
 	// Topics has the source topics that a condition of a group or a resource concerns. It is empty if they are unknown.
 	Topics []string `json:"-"`
-	// RemedyTopics limits the commands of the remedy that would otherwise apply to the whole route. It may be empty.
-	RemedyTopics []string `json:"-"`
 	// Workers names the processes to which a condition of the route is limited. One of them may be the leader.
 	Workers []string `json:"workers,omitempty"`
 	// Since is when the condition began. A [Tracker] sets it if the component does not know it.
@@ -147,10 +145,6 @@ func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Cond
 		c.Summary = c.summary(now)
 		scope := commands
 		scope.Topics = c.SourceTopics()
-		if len(c.RemedyTopics) > 0 {
-			scope.Topics = c.RemedyTopics
-			c.Remedy = cmdline.WithTopics(e.Remedy)
-		}
 		c.Remedy = c.FillSubject(scope.Complete(cmp.Or(c.Remedy, e.Remedy)))
 		c.Failover = e.Failover
 	}
@@ -189,12 +183,6 @@ func (c *Condition) add(other *Condition) {
 	slices.Sort(c.Workers)
 	c.Workers = slices.Compact(c.Workers)
 	c.Message = cmp.Or(c.Message, other.Message)
-	if len(c.RemedyTopics) == 0 {
-		c.RemedyTopics = other.RemedyTopics
-	}
-	if promotesRoute(*other) { // a partial view repeats the leader's condition, whose JSON has no RemedyTopics
-		c.Remedy = other.Remedy
-	}
 	if c.Since.IsZero() || !other.Since.IsZero() && other.Since.Before(c.Since) {
 		c.Since = other.Since
 	}

@@ -12,7 +12,7 @@
 // An application that moves to the standby must find the following. Each item names the check that decides, and the
 // source of its evidence.
 //
-//   - Every topic that the route's patterns match: checkUnmirrored in package cutover, from both topic lists.
+//   - Every topic that the route's patterns match: [Limits], from the conditions of discovery.
 //   - Every record that the active cluster still has: [Drained] compares the checkpoints with the log end offsets.
 //     [Gaps] and [LogStarts] report the earlier differences that package gaps has found. [RebuildsComplete] reports
 //     a copy that was deleted on purpose.

@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -104,9 +105,6 @@ func Reversible(measured *gaps.Measurement, rebuilt map[string]bool) (*Reversal,
 	for _, name := range measured.Names() {
 		topic := measured.Topics[name]
 		record := measured.Promoted[name]
-		if measured.Promotions.Promoted[name] == nil {
-			found.AddTopic(finding.Warns.On(status.TopicCreatedOnTarget), name, "")
-		}
 		continues := false
 		switch {
 		case measured.Target.Missing(route.Partition{Topic: topic.Target}):
@@ -221,7 +219,7 @@ func OldSource(measured *gaps.Measurement, rebuild *Rebuild, facts OldSourceFact
 			found.AddTopic(impossible, name, "it was promoted to {source} in the meantime")
 		case !rebuild.Deletes(name):
 			continue
-		case record == nil || record.Failback != "" && !facts.OppositeKnown && !record.StandbyRetired():
+		case record == nil || record.Phase == topicstate.Mirrored && !facts.OppositeKnown:
 			found.AddTopic(impossible, name,
 				"{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
 		}

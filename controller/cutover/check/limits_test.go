@@ -14,7 +14,7 @@ import (
 func TestEffectOfALimitOnThePromoteOfOneTopic(t *testing.T) {
 	t.Parallel()
 	observed := drained().Without(map[string]bool{"bills": true})
-	observed.Promotions = &topicstate.State{}
+	observed.Promotions = &topicstate.Table{}
 	user := status.ScramUserMissing.Of(status.ScopeResource, "shop", "")
 	missing := status.TopicMissing.Of(status.ScopeTopic, "typo", "")
 	otherWorker := status.WorkerUnresponsive.OfRoute("")

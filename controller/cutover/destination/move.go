@@ -1,7 +1,6 @@
 package destination
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -84,13 +83,7 @@ func nothingToMove(asked query, inbound, outbound side, arrived, unplaced topicL
 	for _, name := range unplaced.names() {
 		found.AddTopic(finding.Warns.On(status.TopicsOmitted), name, unplacedReason)
 	}
-	// The outbound direction discovers topics on the destination, and only reports those of the other cluster.
-	left, _ := asked.patterns.in(side{Direction: outbound.unmirrored(), id: outbound.id}) // the caller has read it
-	for i := range left.topics {
-		found.AddTopic(finding.Warns.On(status.TopicsOmitted), left.topics[i].TargetTopic, unplacedReason)
-		found.AddTopic(finding.Warns.On(status.TopicNotMirrored), left.topics[i].TargetTopic, "only on {source}")
-	}
-	if reason := cmp.Or(inbound.known().DiscoveryError, outbound.known().UnmirroredError); reason != "" {
+	if reason := inbound.known().DiscoveryError; reason != "" {
 		found.Add(finding.Warns.On(status.TopicsOmitted), "{source} may have new topics: "+reason)
 	}
 

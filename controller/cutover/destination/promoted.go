@@ -71,9 +71,6 @@ func runPromoted(asked query, chosen, other candidate) Decision {
 }
 
 func assess(asked query, direction side) (candidate, error) {
-	if asked.req.Kind == cutover.Failback && len(asked.patterns) > 0 {
-		direction.Direction = direction.withUnmirrored()
-	}
 	found, err := asked.patterns.in(direction)
 	result := candidate{side: direction, match: found}
 	for i := range found.topics {

@@ -3,7 +3,6 @@ package destination
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -50,27 +49,6 @@ func (d Direction) known() (placement cutover.Placement) {
 		placement, _ = d.Placement()
 	}
 	return placement
-}
-
-// unmirrored returns a direction whose topics are Placement.Unmirrored.
-func (d Direction) unmirrored() Direction {
-	return d.withTopics(func(p *cutover.Placement) []placed { return p.Unmirrored })
-}
-
-// withUnmirrored returns a direction whose topics include Placement.Unmirrored.
-func (d Direction) withUnmirrored() Direction {
-	return d.withTopics(func(p *cutover.Placement) []placed { return slices.Concat(p.Topics, p.Unmirrored) })
-}
-
-func (d Direction) withTopics(topics func(*cutover.Placement) []placed) Direction {
-	if !d.exists() {
-		return d
-	}
-	return Direction{Listed: d.Listed, Placement: func() (cutover.Placement, error) {
-		placement, err := d.Placement()
-		placement.Topics = topics(&placement)
-		return placement, err
-	}}
 }
 
 // side is a direction with its identity.

@@ -2,7 +2,6 @@ package destination
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
@@ -48,12 +47,6 @@ func retire(asked query, forward, reverse side) (Decision, error) {
 
 	// The forward direction checks whether it may continue without a reverse direction that does not respond.
 	patterns := slices.Concat(there.patterns, unmatchedInBoth(there, back))
-	if len(asked.patterns) > 0 {
-		discovered := mirroredBack.without(there.topics)
-		for i := range discovered {
-			patterns = append(patterns, regexp.QuoteMeta(discovered[i].TargetTopic))
-		}
-	}
 	if len(patterns) == 0 { // an empty list would select all topics
 		patterns = asked.req.Topics
 	}

@@ -81,14 +81,22 @@ func (e *Engine[D]) Run(ctx context.Context) error {
 	}
 }
 
+// idLayout is the start of the ID of a plan.
+const idLayout = "20060102-150405.000"
+
 // Start gives a new plan an ID that ends with a label, stores the plan, and thereby starts it. The calls must not be
 // concurrent. The plan keeps its totals until the first attempt.
 func (e *Engine[D]) Start(ctx context.Context, planned *Plan[D], label string, timeout time.Duration) error {
 	now := time.Now().UTC()
-	// Plans for other topics run concurrently, and may have started in the same millisecond.
-	for stamp := now; planned.ID == "" || e.store.List().Get(planned.ID) != nil; stamp = stamp.Add(time.Millisecond) {
-		planned.ID = stamp.Format("20060102-150405.000-") + label
+	// The order of the IDs shows which plan is the latest, so it must not depend on the clock of an earlier leader.
+	stamp := now.Truncate(time.Millisecond)
+	for _, earlier := range e.store.List().All() {
+		started, err := time.Parse(idLayout, earlier.ID[:min(len(earlier.ID), len(idLayout))])
+		if err == nil && !started.Before(stamp) {
+			stamp = started.Add(time.Millisecond)
+		}
 	}
+	planned.ID = stamp.Format(idLayout) + "-" + label
 	planned.State = planstate.Running
 	planned.Steps[0].State = planstate.Running
 	planned.Started = now

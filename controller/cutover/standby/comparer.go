@@ -49,7 +49,7 @@ type Deps struct {
 	Route      route.Route
 	Observer   *observe.Observer
 	Inspector  *gateways.Inspector
-	Promotions func() *topicstate.State
+	Promotions func() *topicstate.Table
 	// Groups returns the latest round of group sync, or nil.
 	Groups func() *groupsync.Status
 	// Ignored returns the entries of route.readiness.ignore.

@@ -22,7 +22,7 @@ func TestDifferenceIsKeptUntilTheSourceIsReadAgain(t *testing.T) {
 	}
 	observation := func(onSource int) *observe.Observation {
 		return &observe.Observation{
-			Topics: topics, Partitions: []route.Partition{{Topic: "orders"}}, Status: &status.Status{}, Promotions: &topicstate.State{},
+			Topics: topics, Partitions: []route.Partition{{Topic: "orders"}}, Status: &status.Status{}, Promotions: &topicstate.Table{},
 			Source: cluster(onSource), Target: cluster(1),
 		}
 	}

@@ -232,16 +232,14 @@ func (c *Controller) newController() (*controller.Controller, error) {
 		CheckAuthority: c.neighbors.CheckAuthority,
 	}
 
-	effects := cutoverEffects{route: c.file.RouteName(), store: deps.Store, topics: c.topics, cutovers: c.cutovers}
+	effects := cutoverEffects{store: deps.Store, cutovers: c.cutovers}
 	if deps.Store != nil {
 		inputs.Checkpoints = c.workers.WithAcked(deps.Store)
 		inputs.Promoted = effects.promoted
 	}
 	if c.cutovers != nil {
 		inputs.Jobs = c.featureJobs()
-		inputs.Resuming = c.cutovers.Resuming
-		inputs.Retired = c.cutovers.Retired
-		inputs.Discovers = effects.discovers
+		inputs.Records = c.cutovers
 		inputs.Backup.FailedBack = effects.failedBack
 		inputs.LineagePromoted = c.lineage.Promoted
 		inputs.Backup.CopiedTopics = c.lineage.Copied

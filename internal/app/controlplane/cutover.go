@@ -32,36 +32,29 @@ func (j cutoverJob) Start(ctx context.Context, _ func(error)) func() {
 
 // cutoverEffects tells the controller which topics the cutovers have stopped or added.
 type cutoverEffects struct {
-	route    route.Route
 	store    offsets.DocumentStore
-	topics   *mirrored.Topics
 	cutovers *cutover.Manager // promoted also works if it is nil
 }
 
 // promoted implements controller.Deps.Promoted.
 func (e cutoverEffects) promoted(ctx context.Context, topics []string) (map[string]bool, error) {
-	promoted, err := topicstate.Promoted(ctx, e.store, e.route, topics)
+	states, err := topicstate.Read(ctx, e.store, topics)
 	if err != nil {
 		return nil, err
 	}
+	promoted := map[string]bool{}
 	for _, name := range topics { // this direction may never have had such a topic
-		if e.cutovers.OppositeHas(e.topics.TargetName(name)) || e.cutovers.OppositeCopiesTo(name) {
-			promoted.Topics[name] = true
+		if states[name].Stopped() || e.cutovers.OppositeHas(name) || e.cutovers.OppositeCopiesTo(name) {
+			promoted[name] = true
 		}
 	}
-	return promoted.Topics, nil
+	return promoted, nil
 }
 
 // failedBack implements backup.Features.FailedBack.
 func (e cutoverEffects) failedBack(ctx context.Context) ([]string, error) {
 	rules, err := e.cutovers.GroupRules(ctx)
 	return slices.Collect(maps.Keys(rules.FailedBack)), err
-}
-
-// discovers implements controller.Deps.Discovers.
-func (e cutoverEffects) discovers(ctx context.Context) (discovers, idle bool, err error) {
-	a, err := e.cutovers.Activity(ctx)
-	return a.Discovers, a.Idle, err
 }
 
 // uncompactedOn returns backup.Store.Uncompacted.
@@ -106,14 +99,6 @@ func (m *cutoverMirror) Discover(ctx context.Context) error {
 // Topics implements observe.Mirror.
 func (m *cutoverMirror) Topics(ctx context.Context) (map[string]observe.Topic, error) {
 	return m.topics.ForCutover(ctx)
-}
-
-// Unmirrored implements cutover.Selection.
-func (m *cutoverMirror) Unmirrored() []string {
-	if term, err := m.term(); err == nil {
-		return term.Selection.Unmirrored()
-	}
-	return nil
 }
 
 // CopyOnly implements cutover.Selection.

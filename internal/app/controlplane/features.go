@@ -238,7 +238,6 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		Mirror:         adapter,
 		Selection:      adapter,
 		Assignment:     adapter,
-		KnownExcluded:  c.knownExcluded,
 		Lineage:        adapter.lineage,
 		Opposite:       c.newOpposite(),
 		Ignored:        c.reloaded.ignoredItems,
@@ -264,15 +263,6 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		deps.Neighbors = func() []cutover.Neighbor { return c.neighbors.Sharing(sameRegistry) }
 	}
 	return cutover.New(cfg, deps)
-}
-
-// knownExcluded implements cutover.Deps.KnownExcluded.
-func (c *Controller) knownExcluded(topic string) bool {
-	if c.deps.State == nil { // on ZooKeeper, one process leads all directions
-		return false
-	}
-	latest := c.deps.State()
-	return latest != nil && latest.Excluded[topic]
 }
 
 func (c *Controller) newCutoverMirror() *cutoverMirror {

@@ -42,7 +42,7 @@ func (p *checker) compareClusters(ctx context.Context, source, target *clusterIn
 	observed := &observe.Observation{
 		Topics:         map[string]observe.Topic{},
 		Status:         &status.Status{},
-		Promotions:     &topicstate.State{},
+		Promotions:     &topicstate.Table{},
 		AddsPartitions: p.file.Topics.AddsPartitions(),
 	}
 	var topics []metasync.Topic

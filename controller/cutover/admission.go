@@ -1,0 +1,97 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/topicstate"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// admission stores the records of the topics that discovery or an operator adds to a direction.
+type admission struct {
+	own        direction
+	opposite   func() (other direction, exists bool)
+	directions func() directions
+	targetName func(topic string) string
+}
+
+// discovered implements Manager.Discovered.
+func (a admission) discovered(ctx context.Context, found []string) (admitted []string, err error) {
+	both := a.directions()
+	if both.stateMayBeLost() {
+		return nil, nil
+	}
+
+	unrecorded := map[string]string{} // the target topics
+	for _, name := range found {
+		switch state := both.stateOf(name); {
+		case state.Stopped(), both.opposite != nil && both.opposite.plans.Busy(a.targetName(name)):
+		case state.Phase == topicstate.None:
+			unrecorded[name] = a.targetName(name)
+		case both.own.direction == route.Forward || both.own.Records[name].State == state:
+			// A reverse direction that has lost its state needs a failback, because the source has its old copy.
+			admitted = append(admitted, name)
+		}
+	}
+
+	added, err := a.withoutRecord(ctx, both, unrecorded)
+	if err != nil {
+		return nil, err
+	}
+	admitted = append(admitted, added...)
+	return admitted, a.record(ctx, admitted)
+}
+
+// withoutRecord returns the topics that belong to this direction.
+func (a admission) withoutRecord(ctx context.Context, both directions, targets map[string]string) ([]string, error) {
+	if both.own.direction == route.Forward {
+		return a.own.newTopics().ofSource(ctx, targets)
+	}
+	forward, _ := a.opposite()
+	if forward == nil || len(targets) == 0 || !both.expectsNewTopics() {
+		return nil, nil
+	}
+	sources, err := forward.newTopics().ofTarget(ctx, slices.Collect(maps.Keys(targets)))
+	return slices.Collect(maps.Keys(sources)), err
+}
+
+// record stores that the direction mirrors topics. The opposite direction gets its copy of a new state first, so that it
+// never discovers the copies of these topics.
+func (a admission) record(ctx context.Context, topics []string) error {
+	both := a.directions()
+	own := map[string]topicstate.Transition{}
+	copies := map[string]topicstate.Transition{}
+	for _, name := range topics {
+		state := both.stateOf(name)
+		if state.Phase == topicstate.None && both.own.direction == route.Forward {
+			continue
+		}
+		next, err := state.After(topicstate.Select, state)
+		if err != nil {
+			return fmt.Errorf("%w: topic %s: %w", route.ErrInvalid, name, err)
+		}
+		own[name] = topicstate.Transition{State: next, Target: a.targetName(name)}
+		if next != state {
+			copies[a.targetName(name)] = topicstate.Transition{State: next.Flipped(), Target: name}
+		}
+	}
+
+	opposite, _ := a.opposite()
+	switch {
+	case len(copies) == 0:
+	case opposite != nil:
+		if err := opposite.store(ctx, copies); err != nil {
+			return err
+		}
+		if err := opposite.stop(ctx, slices.Sorted(maps.Keys(copies))); err != nil {
+			return err
+		}
+	case both.own.direction == route.Reverse:
+		return fmt.Errorf("%w: this process does not lead the forward direction", offsets.ErrUnavailable)
+	}
+	return a.own.store(ctx, own)
+}

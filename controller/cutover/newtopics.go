@@ -1,0 +1,215 @@
+package cutover
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// This file decides which direction mirrors a topic that has no record. Both directions run discovery, and each would
+// otherwise copy the topics that the other one has created.
+
+// newTopic is what the clusters show about a selected topic that has no record, while other topics have moved to the
+// route's target.
+type newTopic struct {
+	// createdOnTarget is true if the target has got the topic after the move, and not as the copy of any route.
+	createdOnTarget                  bool
+	onSource                         bool
+	recordsOnSource, recordsOnTarget bool
+}
+
+// activeSide returns the cluster whose applications have created the topic, or "" if that is not known yet. A team often
+// creates a topic on both clusters, and the first record then decides. conflict is true if both topics have records.
+// sourceInUse is true if applications have other topics on the source.
+func (t newTopic) activeSide(sourceInUse bool) (side topicstate.Side, conflict bool) {
+	switch {
+	case !t.createdOnTarget:
+		return topicstate.Source, false
+	case t.recordsOnSource && t.recordsOnTarget:
+		return "", true
+	case !t.onSource || t.recordsOnTarget:
+		return topicstate.Target, false
+	case t.recordsOnSource || sourceInUse:
+		return topicstate.Source, false
+	}
+	return "", false
+}
+
+// newTopics applies newTopic.activeSide to the clusters. Only that of the forward direction is used, so "source" and
+// "target" are the configured clusters. It is safe for concurrent use.
+type newTopics struct {
+	route      route.Route
+	timeout    time.Duration
+	target     *wire.Client
+	observer   *observe.Observer
+	lineage    Lineage
+	topology   Topology
+	directions func() directions
+	// earlier holds the topics that the target had before the move. Kafka does not store when a topic was created.
+	earlier offsets.Table[bool]
+
+	conflicts atomic.Pointer[[]string] // the source topics with a conflict at the latest discovery
+}
+
+// beforeMove stores the topics of the target, unless an earlier move is still in effect.
+func (n *newTopics) beforeMove(ctx context.Context) error {
+	if n.directions().hasUnretired() {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, n.timeout)
+	defer cancel()
+	metadata, err := n.target.Metadata(ctx)
+	if err != nil {
+		return fmt.Errorf("list the topics of %s: %w", n.route.Target, err)
+	}
+	stored, err := n.earlier.Load(ctx)
+	if err != nil {
+		return err
+	}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(stored)), maps.Keys(metadata.Topics))
+	return n.earlier.Update(ctx, names, func(name string, _, _ bool) (bool, bool) {
+		_, exists := metadata.Topics[name]
+		return true, exists
+	})
+}
+
+// describe returns the facts about topics without a record. The argument maps source topics to target topics.
+func (n *newTopics) describe(ctx context.Context, targets map[string]string) (map[string]newTopic, error) {
+	ctx, cancel := context.WithTimeout(ctx, n.timeout)
+	defer cancel()
+	earlier, err := n.earlier.Get(ctx, slices.Collect(maps.Values(targets)))
+	if err != nil {
+		return nil, err
+	}
+
+	described := map[string]newTopic{}
+	candidates := map[string]observe.Topic{}
+	own := n.directions().own
+	readByOthers := n.topology.Others().ReadFromTarget
+	for name, target := range targets {
+		described[name] = newTopic{}
+		if !earlier[target] && !readByOthers[target] && !own.knows(name) {
+			candidates[name] = observe.Topic{Target: target}
+		}
+	}
+	if len(candidates) == 0 {
+		return described, nil
+	}
+
+	// The lineage records are read last, because a route writes its record only after it has created the topic.
+	source := n.observer.Source(ctx, slices.Collect(maps.Keys(candidates))...)
+	target := n.observer.Target(ctx, observe.TargetsOf(candidates)...)
+	if err = cmp.Or(source.Err, target.Err); err != nil {
+		return nil, fmt.Errorf("find the active cluster of new topics: %w", err)
+	}
+	copies, err := n.lineage.Targets(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the offset metadata of the groups __causeway.* on %s: %w", n.route.Target, err)
+	}
+
+	for name, topic := range candidates {
+		described[name] = newTopic{
+			createdOnTarget: !target.Missing(route.Partition{Topic: topic.Target}) && !copies[topic.Target],
+			onSource:        !source.Missing(route.Partition{Topic: name}),
+			recordsOnSource: !source.Empty(name),
+			recordsOnTarget: !target.Empty(topic.Target),
+		}
+	}
+	return described, nil
+}
+
+// ofSource returns those of the topics without a record that the forward direction mirrors. The argument maps source
+// topics to target topics.
+func (n *newTopics) ofSource(ctx context.Context, targets map[string]string) (names []string, err error) {
+	both := n.directions()
+	if len(targets) == 0 || !both.hasMoved() {
+		n.conflicts.Store(nil)
+		return slices.Collect(maps.Keys(targets)), nil
+	}
+	described, err := n.describe(ctx, targets)
+	if err != nil {
+		return nil, err
+	}
+
+	sourceInUse := !both.own.mirrorsNothing()
+	for _, topic := range described {
+		side, _ := topic.activeSide(false)
+		sourceInUse = sourceInUse || side == topicstate.Source
+	}
+	var conflicts []string
+	for _, name := range slices.Sorted(maps.Keys(described)) {
+		if side, conflict := described[name].activeSide(sourceInUse); conflict {
+			conflicts = append(conflicts, name)
+		} else if side == topicstate.Source {
+			names = append(names, name)
+		}
+	}
+	n.conflicts.Store(&conflicts)
+	return names, nil
+}
+
+// ofTarget returns the source name of each of some target topics that applications have created since the move.
+func (n *newTopics) ofTarget(ctx context.Context, onTarget []string) (sources map[string]string, err error) {
+	sources, err = n.topology.Select(onTarget)
+	if err != nil {
+		return nil, err
+	}
+	targets := map[string]string{}
+	for target, name := range sources {
+		targets[name] = target
+	}
+	described, err := n.describe(ctx, targets)
+	if err != nil {
+		return nil, err
+	}
+
+	maps.DeleteFunc(sources, func(_, name string) bool {
+		side, _ := described[name].activeSide(false)
+		return side != topicstate.Target
+	})
+	return sources, nil
+}
+
+// createdOnTarget returns the result of ofTarget for all topics of the target, by source topic.
+func (n *newTopics) createdOnTarget(ctx context.Context) (map[string]observe.Topic, error) {
+	if n.route.Direction == route.Reverse || !n.directions().hasMoved() {
+		return nil, nil //nolint:nilnil // no topic is a valid result
+	}
+	limited, cancel := context.WithTimeout(ctx, n.timeout)
+	defer cancel()
+	metadata, err := n.target.Metadata(limited)
+	if err != nil {
+		return nil, fmt.Errorf("list the topics of %s: %w", n.route.Target, err)
+	}
+
+	sources, err := n.ofTarget(ctx, slices.Collect(maps.Keys(metadata.Topics)))
+	created := map[string]observe.Topic{}
+	for target, name := range sources {
+		created[name] = observe.Topic{Target: target}
+	}
+	return created, err
+}
+
+// conditions returns a condition for each topic that applications write on both clusters. It does no I/O.
+func (n *newTopics) conditions() (all []status.Condition) {
+	both := n.directions()
+	for _, name := range *cmp.Or(n.conflicts.Load(), &[]string{}) {
+		if !both.own.knows(name) {
+			message := "both clusters have records in the new topic " + name + ", so its active cluster is unknown"
+			all = append(all, status.TopicNotMirrored.Of(status.ScopeTopic, name, message))
+		}
+	}
+	return all
+}
