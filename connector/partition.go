@@ -54,12 +54,13 @@ type partition struct {
 	reported      reportedStatus // guarded by Status.mu
 
 	// These fields are used only until the partition is running.
-	resume       recovery.Partition
-	since        time.Time // when the partition began waiting to start
-	reason       string    // why the partition has not started
-	mismatch     []string  // the config keys that kept the latest attempt from starting the partition
-	haltReported bool      // a halt event was emitted, so a recovery event must follow
-	missingSince time.Time // when the source first reported the topic as unknown; zero if the topic exists
+	resume          recovery.Partition
+	since           time.Time // when the partition began waiting to start
+	reason          string    // why the partition has not started
+	mismatch        []string  // the config keys that kept the latest attempt from starting the partition
+	haltReported    bool      // a halt event was emitted, so a recovery event must follow
+	missingSince    time.Time // when the source first reported the topic as unknown; zero if the topic exists
+	notAllowedSince time.Time // when the file first refused the topic
 	// halt is the condition of the latest halt, or nil. It outlasts attempts that end with a retriable error, because such
 	// an attempt does not show that the cause of the halt is gone.
 	halt *status.Condition

@@ -309,10 +309,15 @@ func (a *startAttempt) admit(ctx context.Context, ends lineage.Identity) error {
 		return err
 	}
 	for name, reason := range rejected {
-		if !status.IsHalt(reason) {
-			reason = status.RouteConflict.Halt(reason)
+		switch code, halts := status.HaltCode(reason); {
+		case !halts:
+			a.exclude(name, status.RouteConflict.Halt(reason))
+		case code == status.TopicNotAllowed:
+			a.starter.reporter.markNotAllowed(a.topics[name].parts, reason, time.Now())
+			delete(a.topics, name)
+		default:
+			a.exclude(name, reason)
 		}
-		a.exclude(name, reason)
 	}
 	return nil
 }

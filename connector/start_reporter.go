@@ -109,6 +109,27 @@ func (r *startReporter) markFailed(parts []*partition, err error) {
 	}
 }
 
+// deselectionGrace is how long a topic that the file does not allow may stay assigned before it halts.
+const deselectionGrace = 15 * time.Second
+
+// markNotAllowed records that the file does not allow a topic. A worker can have a new exclusion shortly before the leader
+// removes the topic from the assignment, and that needs no operator.
+func (r *startReporter) markNotAllowed(parts []*partition, reason error, now time.Time) {
+	overdue := false
+	r.table.mu.Lock()
+	for _, p := range parts {
+		p.notAllowedSince = cmp.Or(p.notAllowedSince, now)
+		overdue = overdue || now.Sub(p.notAllowedSince) >= deselectionGrace
+	}
+	r.table.mu.Unlock()
+
+	if overdue {
+		r.markFailed(parts, reason)
+	} else {
+		r.markWaiting(parts, starting, reason)
+	}
+}
+
 // markSourceMissing records that the source returns no partitions for a topic. cause is the topic's error in the
 // metadata, or nil. A deleted topic halts or stops its own partitions.
 func (r *startReporter) markSourceMissing(parts []*partition, cause error, now time.Time) {

@@ -39,6 +39,9 @@ func (a *assigner) create(ctx context.Context, state *coordination.State, topics
 		}
 	}
 
+	if err := a.inheritSettings(ctx, topics); err != nil {
+		return err
+	}
 	if err := a.agreement.publishLocked(ctx, state, topics); err != nil {
 		return err
 	}

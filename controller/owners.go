@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -32,6 +33,20 @@ func (o *topicOwners) others(ctx context.Context) (map[string]ownership.Other, e
 	return o.table.Others(ctx, targetName)
 }
 
+// settings returns the settings that topics have in the other routes that own them.
+func (o *topicOwners) settings(ctx context.Context, topics []coordination.Topic) (map[string]route.TopicSettings, error) {
+	targetName := o.config.Load().TargetName
+	if o.table == nil || targetName == nil {
+		return map[string]route.TopicSettings{}, nil
+	}
+
+	targets := make(map[string]string, len(topics))
+	for _, topic := range topics {
+		targets[topic.Name] = targetName(topic.Name)
+	}
+	return o.table.Settings(ctx, targets)
+}
+
 // rejectTaken returns a *route.InvalidError if another route copies a topic to the same target topic.
 func (o *topicOwners) rejectTaken(ctx context.Context, name string) error {
 	targetName := o.config.Load().TargetName
@@ -42,8 +57,9 @@ func (o *topicOwners) rejectTaken(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, addedTopicTimeout)
 	defer cancel()
 	// After an error, the topic is added. The worker checks it again before it starts.
-	if reason, _ := o.table.Conflict(ctx, map[string]string{name: targetName(name)}); reason != "" {
-		return &route.InvalidError{Key: "topic", Value: name, Reason: reason}
+	conflicts, _ := o.table.Conflicts(ctx, map[string]string{name: targetName(name)})
+	if err := conflicts[name]; err != nil {
+		return &route.InvalidError{Key: "topic", Value: name, Reason: err.Error()}
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state/backup"
 )
 
@@ -77,4 +78,22 @@ func (p *predecessors) inherit(ctx context.Context, found []coordination.Topic) 
 		backoff.Wake(p.wakeDiscovery) // the report of the running discovery lacks these changes
 	}
 	return len(earlier) > 0, nil
+}
+
+// inheritSettings gives new topics the pauses and the rate limits that they have in the routes that hand them over.
+func (a *assigner) inheritSettings(ctx context.Context, topics []coordination.Topic) error {
+	inherited, err := a.owners.settings(ctx, topics)
+	if err != nil {
+		return err
+	}
+	own := a.cluster.State().Settings
+	for name, settings := range inherited {
+		if settings.Equal(own[name]) {
+			continue
+		}
+		if err := a.cluster.Configure(ctx, name, func(old *route.TopicSettings) { *old = settings }); err != nil {
+			return fmt.Errorf("copy the pause and the rate limits of topic %s: %w", name, err)
+		}
+	}
+	return nil
 }

@@ -65,6 +65,15 @@ func AddGaps(ctx context.Context, s DocumentStore, found map[string][]Gap) error
 	})
 }
 
+// FollowGaps is the ownership.Follow of the known gaps.
+func FollowGaps(ctx context.Context, from, to DocumentStore, targets map[string]string) error {
+	gaps, err := Gaps(from).Get(ctx, slices.Collect(maps.Keys(targets)))
+	if err != nil {
+		return fmt.Errorf("read the known gaps: %w", err)
+	}
+	return AddGaps(ctx, to, gaps)
+}
+
 // ChangeGaps replaces the gaps of some source topics. It calls change again after a concurrent update.
 func ChangeGaps(ctx context.Context, s DocumentStore, topics []string, change func(topic string, known []Gap) []Gap) error {
 	err := Gaps(s).Update(ctx, topics, func(topic string, known []Gap, _ bool) ([]Gap, bool) {

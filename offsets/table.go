@@ -121,6 +121,20 @@ func (t Table[V]) Update(
 	return group.Wait()
 }
 
+// CopyTo stores the rows that have one of the keys in the same table of another store, where they replace any old rows.
+func (t Table[V]) CopyTo(ctx context.Context, store DocumentStore, keys []string) error {
+	rows, err := t.Get(ctx, keys)
+	if err != nil {
+		return fmt.Errorf("read the table %s: %w", t.Name, err)
+	}
+	to := Table[V]{Store: store, Name: t.Name}
+	err = to.Update(ctx, slices.Collect(maps.Keys(rows)), func(key string, _ V, _ bool) (V, bool) { return rows[key], true })
+	if err != nil {
+		return fmt.Errorf("copy rows of the table %s: %w", t.Name, err)
+	}
+	return nil
+}
+
 func (t Table[V]) updateShard(
 	ctx context.Context, name string, keys []string, change func(string, V, bool) (V, bool),
 ) error {

@@ -13,7 +13,7 @@ import (
 const maxLag = topicconfig.MaxCompactionLagMs
 
 func lagConfigs() temporaryConfigs {
-	return temporaryConfigs{name: "compaction-lag", keys: []string{maxLag}, inEffect: topicconfig.HasTemporaryLag}
+	return temporaryConfigs{name: groupCompactionLag, keys: []string{maxLag}, inEffect: topicconfig.HasTemporaryLag}
 }
 
 // CheckCompactionLag returns a *status.HaltError if the max.compaction.lag.ms of a target topic cannot be lowered. It

@@ -30,7 +30,7 @@ func cleanupConfigs() temporaryConfigs {
 		}
 		return true
 	}
-	return temporaryConfigs{name: "cleanup", keys: slices.Collect(maps.Keys(values)), inEffect: inEffect}
+	return temporaryConfigs{name: groupCleanup, keys: slices.Collect(maps.Keys(values)), inEffect: inEffect}
 }
 
 // AllowDeleteRecords makes a target topic with cleanup.policy=compact accept DeleteRecords. It returns a

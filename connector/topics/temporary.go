@@ -32,8 +32,27 @@ type ownValues struct {
 	Set map[string]string `json:"set"`
 }
 
-func (m *Manager) ownValues() offsets.Table[ownValues] {
-	return offsets.Table[ownValues]{Store: m.deps.Store, Name: "own-configs"}
+// The names of the groups, which are part of the stored format.
+const (
+	groupCleanup       = "cleanup"
+	groupCompactionLag = "compaction-lag"
+)
+
+func ownValuesIn(store offsets.DocumentStore) offsets.Table[ownValues] {
+	return offsets.Table[ownValues]{Store: store, Name: "own-configs"}
+}
+
+func (m *Manager) ownValues() offsets.Table[ownValues] { return ownValuesIn(m.deps.Store) }
+
+// FollowOwnConfigs is the ownership.Follow of the configs that a padding has replaced.
+func FollowOwnConfigs(ctx context.Context, from, to offsets.DocumentStore, targets map[string]string) error {
+	var keys []string
+	for _, target := range targets {
+		for _, group := range []string{groupCleanup, groupCompactionLag} {
+			keys = append(keys, temporaryConfigs{name: group}.rowKey(target))
+		}
+	}
+	return ownValuesIn(from).CopyTo(ctx, to, keys)
 }
 
 func (g temporaryConfigs) rowKey(target string) string { return g.name + "/" + target }

@@ -136,7 +136,7 @@ func (*fakeRoute) Discover(context.Context) error                          { ret
 func (*fakeRoute) CommitCheckpoints(context.Context)                       {}
 func (*fakeRoute) Stopped(context.Context, []string) error                 { return nil }
 func (*fakeRoute) Record(context.Context) error                            { return nil }
-func (*fakeRoute) DeleteHops(context.Context, []string) error              { return nil }
+func (*fakeRoute) DeleteHops(context.Context, map[string]string) error     { return nil }
 func (*fakeRoute) Prepare(context.Context, map[string]observe.Topic) error { return nil }
 func (*fakeRoute) Rebind(context.Context) error                            { return nil }
 func (*fakeRoute) SetUses(context.Context, route.Uses) error               { return nil }
@@ -153,6 +153,14 @@ func (*fakeRoute) CopyOnlyByConfig(string) route.CopyOnly                { retur
 func (*fakeRoute) IsCopyOnlyTarget(string) bool                          { return false }
 func (r *fakeRoute) Excluded(string) bool                                { return r.excluded }
 func (r *fakeRoute) Manager() (*Manager, bool)                           { return r.manager, true }
+
+func (*fakeRoute) Obstacles(context.Context, map[string]observe.Topic) (map[string]error, error) {
+	return map[string]error{}, nil
+}
+
+func (r *fakeRoute) OwnObstacles(ctx context.Context, topics map[string]observe.Topic) (map[string]error, error) {
+	return r.Obstacles(ctx, topics)
+}
 
 // pair is a route that has mirrored the source offsets 2 to 4 to the target offsets 0 to 2, and its reverse direction.
 type pair struct {

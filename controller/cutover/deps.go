@@ -108,8 +108,9 @@ type Lineage interface {
 	SelectedPromoted(ctx context.Context, allRoutes bool) ([]string, error)
 	// Targets returns the target topics that have a record of any route.
 	Targets(ctx context.Context) (map[string]bool, error)
-	// DeleteHops removes the route from the records of target topics. They still list the promotions.
-	DeleteHops(ctx context.Context, targets []string) error
+	// DeleteHops removes the route from the records of topics, also under its earlier names. They still list the
+	// promotions. targets maps source topics to target topics.
+	DeleteHops(ctx context.Context, targets map[string]string) error
 }
 
 // Store is the route's checkpoint store. offsets.Store implements it and documents the methods.
@@ -171,6 +172,10 @@ type Topology interface {
 	Allows(topics map[string]observe.Topic) error
 	// Check is like Allows, but also checks that the direction can be added. It changes nothing.
 	Check(ctx context.Context, topics map[string]observe.Topic) error
+	// Obstacles returns a *status.HaltError for each topic that would not start in the opposite direction, by its source
+	// topic in this direction. OwnObstacles does that for this direction. After an error, the result may be incomplete.
+	Obstacles(ctx context.Context, topics map[string]observe.Topic) (map[string]error, error)
+	OwnObstacles(ctx context.Context, topics map[string]observe.Topic) (map[string]error, error)
 	// Others returns how the other routes of this process use the two clusters. It does no I/O.
 	Others() Others
 	// Select returns the source topic of each of the target topics that the route's patterns select, and that the reverse

@@ -389,7 +389,11 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 		return err
 	}
 
-	if err = env.Lineage.DeleteHops(ctx, observe.TargetsOf(try.topics())); err != nil {
+	targets := map[string]string{}
+	for name, topic := range try.topics() {
+		targets[name] = topic.Target
+	}
+	if err = env.Lineage.DeleteHops(ctx, targets); err != nil {
 		return err
 	}
 	if err = env.own.stop(ctx, try.Names()); err != nil {

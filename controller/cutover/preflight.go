@@ -2,6 +2,8 @@ package cutover
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/finding"
@@ -145,18 +147,37 @@ func checkOtherFailovers(ctx context.Context, env *environment, try *attempt) {
 	}
 }
 
-// checkOpposite checks that the opposite direction may mirror the topics, and that it can fill holes with markers if
-// the route preserves offsets. Other checks report an unreachable source.
+// checkOpposite checks that the opposite direction may mirror the topics, that its workers would start them, and that it
+// can fill holes with markers if the route preserves offsets. Other checks report an unreachable source.
 func checkOpposite(ctx context.Context, env *environment, try *attempt) {
 	if err := env.Topology.Check(ctx, try.topics()); err != nil {
 		try.found.Add(finding.Fails.On(status.FailbackImpossible), err.Error())
-	}
-	if !env.Target.Filled {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
 	defer cancel()
+
+	// The error is ignored, because a worker also starts a topic if it cannot read the lineage records.
+	obstacles, _ := env.Topology.Obstacles(ctx, try.topics())
+	for _, topic := range slices.Sorted(maps.Keys(obstacles)) {
+		try.found.AddTopic(finding.Fails.On(status.FailbackImpossible), topic, obstacles[topic].Error())
+	}
+
+	if !env.Target.Filled {
+		return
+	}
 	if err := env.Source.Client.CheckMarkers(ctx); wire.MarkersRefused(err) {
 		try.notes.Add(finding.Warns.On(status.MarkersRejected), err.Error())
+	}
+}
+
+// checkOwnDirection checks that the workers would start the topics of an undo.
+func checkOwnDirection(ctx context.Context, env *environment, try *attempt) {
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	obstacles, _ := env.Topology.OwnObstacles(ctx, try.topics()) // see checkOpposite
+	for _, topic := range slices.Sorted(maps.Keys(obstacles)) {
+		code, _ := status.HaltCode(obstacles[topic])
+		try.found.AddTopic(finding.Fails.On(code), topic, obstacles[topic].Error())
 	}
 }

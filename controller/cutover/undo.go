@@ -51,12 +51,13 @@ func undo() *procedure {
 				Do:                resumeOwn,
 			},
 		},
-		Select:    selector{Promoted: chooseForUndo, KeepsRetired: true, SkipsDiscovery: true, BeforeFailback: true, EndsPromotion: true},
-		Observe:   observePromoted,
-		Preflight: []stepFunc{checkOtherGateways},
-		Move:      gateways.Move{Back: true},
-		Texts:     []status.Procedure{status.InUndo},
-		Next:      (*advice).afterUndo,
+		Select:      selector{Promoted: chooseForUndo, KeepsRetired: true, SkipsDiscovery: true, BeforeFailback: true, EndsPromotion: true},
+		Observe:     observePromoted,
+		Preflight:   []stepFunc{checkOtherGateways},
+		CheckRoutes: checkOwnDirection,
+		Move:        gateways.Move{Back: true},
+		Texts:       []status.Procedure{status.InUndo},
+		Next:        (*advice).afterUndo,
 	}
 }
 

@@ -34,20 +34,24 @@ func parseKey(key string) (b admin.Binding, err error) {
 	return b, nil
 }
 
-func (s *Syncer) ownedTable() offsets.Table[struct{}] {
-	return offsets.Table[struct{}]{Store: s.deps.Store, Name: "created-acls"}
+func ownedTable(store offsets.DocumentStore) offsets.Table[struct{}] {
+	return offsets.Table[struct{}]{Store: store, Name: "created-acls"}
 }
 
 // readOwned returns the ACLs that the route has created.
 func (s *Syncer) readOwned(ctx context.Context) (map[admin.Binding]bool, error) {
-	owned := map[admin.Binding]bool{}
 	if s.deps.Store == nil {
-		return owned, nil
+		return map[admin.Binding]bool{}, nil
 	}
-	rows, err := s.ownedTable().Load(ctx)
+	return loadOwned(ctx, s.deps.Store)
+}
+
+func loadOwned(ctx context.Context, store offsets.DocumentStore) (map[admin.Binding]bool, error) {
+	rows, err := ownedTable(store).Load(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read which ACLs the route created: %w", err)
 	}
+	owned := map[admin.Binding]bool{}
 	for key := range rows {
 		b, err := parseKey(key)
 		if err != nil {
@@ -68,7 +72,7 @@ func (s *Syncer) setOwned(ctx context.Context, bindings []admin.Binding, owned b
 	for i, b := range bindings {
 		keys[i] = ownedKey(b)
 	}
-	err := s.ownedTable().Update(ctx, keys, func(string, struct{}, bool) (struct{}, bool) { return struct{}{}, owned })
+	err := ownedTable(s.deps.Store).Update(ctx, keys, func(string, struct{}, bool) (struct{}, bool) { return struct{}{}, owned })
 	if err != nil {
 		return fmt.Errorf("store which ACLs the route created: %w", err)
 	}

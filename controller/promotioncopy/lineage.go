@@ -75,6 +75,14 @@ func (l *Lineage) Record(ctx context.Context) error {
 // End records that a failback has ended the promotion of topics. The entries stay, so that a restore can recognize an
 // ended promotion.
 func (l *Lineage) End(ctx context.Context, topics map[string]int32) error {
+	targets := make(map[string]string, len(topics))
+	for name := range topics {
+		targets[name] = l.deps.Topics.TargetName(name)
+	}
+	if err := l.withdraw(ctx, targets); err != nil {
+		return err
+	}
+
 	source := l.sourceID(ctx)
 	return ignoreDenial(l.change(ctx, func(stored map[string]string) map[string]string {
 		changed := map[string]string{}
@@ -91,8 +99,9 @@ func (l *Lineage) End(ctx context.Context, topics map[string]int32) error {
 	}))
 }
 
-// DeleteHops deletes everything but the promotions from the lineage records of the target topics.
-func (l *Lineage) DeleteHops(ctx context.Context, targets []string) error {
+// DeleteHops deletes everything but the promotions from the lineage records of topics. targets maps source topics to
+// target topics.
+func (l *Lineage) DeleteHops(ctx context.Context, targets map[string]string) error {
 	// Only a recorded promotion keeps a worker from adding its entry again, and a cutover continues if Record fails.
 	if err := ignoreDenial(l.Record(ctx)); err != nil {
 		return fmt.Errorf("add the promotions to the route's group __causeway.* on the target: %w", err)
@@ -110,7 +119,12 @@ func (l *Lineage) DeleteHops(ctx context.Context, targets []string) error {
 	if err != nil {
 		return fmt.Errorf("delete the route's offset metadata (group __causeway.*) on the target: %w", err)
 	}
-	return nil
+	return l.withdraw(ctx, targets)
+}
+
+// withdraw removes topics from the lineage records that were written before a handover or a rename.
+func (l *Lineage) withdraw(ctx context.Context, targets map[string]string) error {
+	return ignoreDenial(lineage.Withdraw(ctx, l.deps.Target.Groups, l.deps.Route.String(), l.sourceID(ctx), targets))
 }
 
 // ReleaseSource removes the ID of a replaced source cluster from the promotions. They then match the old and the new

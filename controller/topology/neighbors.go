@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -24,6 +25,9 @@ type Catalog interface {
 	// Check is like Add, but changes nothing.
 	Check(ctx context.Context, spec route.Spec) error
 	Add(ctx context.Context, spec route.Spec) error
+	// Obstacles returns a *status.HaltError for each source topic that the workers of a direction would not start. targets
+	// maps source topics to target topics. After an error, the result may be incomplete.
+	Obstacles(ctx context.Context, spec route.Spec, targets map[string]string, start lineage.Start) (map[string]error, error)
 	// Remove removes a reverse direction, or a forward direction together with its reverse direction.
 	Remove(ctx context.Context, id route.ID) error
 	// SetUse stores the use of a direction in the catalog of its source.

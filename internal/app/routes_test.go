@@ -185,7 +185,7 @@ func TestUnsafeChangesOfRoutesAreRejected(t *testing.T) {
 			{Name: "default", Source: "west", Target: "east"},
 			{Name: "../x", Source: "west", Target: "east"},
 			{Name: "x", Source: "attacker:9092", Target: "east"},
-			{Name: "x", Source: "east", Target: "west", Topics: []string{"orders"}},
+			{Name: "x", Source: "east", Target: "west", Topics: []string{"ord.*"}},
 			{Name: "x", Source: "west", Target: "east", Topics: []string{"("}},
 		} {
 			require.ErrorIs(t, h.Add(ctx, spec), route.ErrInvalid, spec)

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -29,36 +28,36 @@ func checkOverlap(f *File, spec *route.Spec, others []route.Spec) error {
 		if f.Offsets.Store == StoreZooKeeper && own.Group() == other.Group() && own.OffsetsZooKeeper() == other.OffsetsZooKeeper() {
 			return InvalidValue("offsets_group", own.Group(), "already holds the checkpoints of route "+name)
 		}
-		if topic := cmp.Or(commonTopic(own, other), commonTopic(other, own)); topic != "" {
-			return InvalidValue("topics", topic, "is also copied to the same target topic by route "+name+
+		if pattern := commonPattern(own, other, f.Defines(spec.ID())); pattern != "" {
+			return InvalidValue("topics", pattern, "is also copied to the same target topic by route "+name+
 				", so every record would be stored twice; exclude it from one route, or use another rename")
 		}
 	}
 	return nil
 }
 
-// commonTopic returns an include pattern of own that other also copies to the same target topic, or "".
-func commonTopic(own, other *Route) string {
+// commonPattern returns an include pattern with which both routes would copy topics to the same target topics, or "".
+//
+// A plain name is no evidence, because an operator may have removed that topic from the other route to hand it over.
+// The owner records decide on such a topic. The exception is two routes of a file with the same list.
+func commonPattern(own, other *Route, inFile bool) string {
 	if !sameClusters(own, other) {
 		return ""
 	}
 	if own.Topics.Reversed() || other.Topics.Reversed() { // a failback checks the owner of each topic
 		return ""
 	}
+	if !slices.Equal(own.Topics.Exclude, other.Topics.Exclude) || own.Topics.MappingFile != other.Topics.MappingFile {
+		return ""
+	}
 
-	ownFilter, _ := own.Filter() // invalid patterns are reported elsewhere
-	otherFilter, _ := other.Filter()
-	sameExcludes := slices.Equal(own.Topics.Exclude, other.Topics.Exclude)
-	sameMappingFile := own.Topics.MappingFile == other.Topics.MappingFile
+	duplicate := inFile && slices.Equal(own.Topics.Include, other.Topics.Include)
 	ownRules := own.HandlerWithoutFile()
 	otherRules := other.HandlerWithoutFile()
-	for _, text := range own.Topics.Include {
-		samePattern := sameExcludes && slices.Contains(other.Topics.Include, text)
-		namedByOwn := plainName.MatchString(text) && ownFilter.SkipReason(text, false) == ""
-		selectedByBoth := namedByOwn && len(other.Topics.Include) > 0 && otherFilter.SkipReason(text, false) == ""
-		sameTarget := sameMappingFile && ownRules.TargetName(example(text)) == otherRules.TargetName(example(text))
-		if sameTarget && (samePattern || selectedByBoth) {
-			return text
+	for _, pattern := range own.Topics.Include {
+		inBoth := duplicate || !plainName.MatchString(pattern) && slices.Contains(other.Topics.Include, pattern)
+		if inBoth && ownRules.TargetName(example(pattern)) == otherRules.TargetName(example(pattern)) {
+			return pattern
 		}
 	}
 	return ""

@@ -228,7 +228,7 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 	settings.Topics.Rename = cmp.Or(spec.Rename, settings.Topics.Rename)
 	settings.Topics.Rules = append(mappingRules(spec.Mapping), withOnly(likeRules, topicSettings)...)
 	settings.Start = cmp.Or(spec.Start, "earliest")
-	settings.PreserveOffsets = spec.PreserveOffsets
+	settings.PreserveOffsets = settings.PreserveOffsets || spec.PreserveOffsets
 	settings.Sync.ACLs.Enabled = settings.Sync.ACLs.Enabled || spec.SyncACLs
 	if len(spec.Groups) > 0 {
 		settings.Sync.Groups.Include = spec.Groups

@@ -65,7 +65,6 @@ func TestInvalidRoutesNameTheKey(t *testing.T) {
 		"routes:\n  - {name: r, source: a, target: a}":                                         "routes[r].target",
 		"routes:\n  - {name: r, source: a, target: b, isolation: x}":                           "routes[r].isolation",
 		"routes:\n" + ab + "  - {name: R, source: a, target: c}":                               "routes[R].name",
-		"routes:\n" + ab + "  - {name: s, source: a, target: b, topics: {include: [orders]}}":  "routes[s].topics",
 		"routes:\n" + ab + "  - {name: s, source: a, target: b, topics: {include: ['ord.*']}}": "routes[s].topics",
 		"routes:\n" + ab + "route: {isolation: read_uncommitted}":                              "route.isolation",
 		"routes:\n" + ab + "coordination: {backend: kafka, kafka: {cluster: d}}":               "coordination.kafka.cluster",

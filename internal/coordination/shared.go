@@ -40,7 +40,7 @@ func (s shared) Inspect(ctx context.Context, name string) (ownership.Activity, e
 	activity.Stored = catalog.Has(route.ParseStorageKey(name))
 	activity.Manual = map[string]int32{}
 	activity.Excluded = now.Excluded
-	activity.Settings = now.Settings
+	activity.Settings = now.SettingsWithPauses()
 	for topic, assigned := range now.Topics {
 		activity.Assigned[topic] = true
 		if assigned.Origin == OriginManual {
@@ -58,4 +58,22 @@ func (s shared) Inspect(ctx context.Context, name string) (ownership.Activity, e
 // Checkpoints implements ownership.Store.
 func (s shared) Checkpoints(_ context.Context, name string) (offsets.Store, error) {
 	return kvstore.New(s.Store, name), nil
+}
+
+// SettingsWithPauses returns a copy of the settings that also has the pauses that are stored in the assignment.
+func (s *State) SettingsWithPauses() map[string]route.TopicSettings {
+	all := map[string]route.TopicSettings{}
+	for name, settings := range s.Settings {
+		all[name] = settings.Clone()
+	}
+	for name, topic := range s.Topics {
+		for partition := range topic.Assigned {
+			if topic.Blacklisted(partition) {
+				settings := all[name]
+				settings.Pause(partition, true)
+				all[name] = settings
+			}
+		}
+	}
+	return all
 }

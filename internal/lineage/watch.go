@@ -414,10 +414,22 @@ func (w *Watch) setStored(texts map[string]string) {
 	}
 }
 
+// Start is the reason for which a route would start topics.
+type Start int8
+
+// These are the arguments of Watch.Preview.
+const (
+	Discovered Start = iota // the route starts all topics that it has not promoted
+	Resumed                 // an undo ends the promotions
+	Returned                // a failback also deletes the entries of the opposite direction, under any name
+)
+
 // Preview returns the topics that Admit would reject. topics maps source topics to target topics. Preview writes
 // nothing, emits no events and does not retry; a failed read is returned as an error. The Watch must not be used for
 // anything else afterwards.
-func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]string) (map[string]*LoopError, error) {
+func (w *Watch) Preview(
+	ctx context.Context, ends Identity, topics map[string]string, start Start,
+) (map[string]*LoopError, error) {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
 	w.ends = ends
@@ -432,9 +444,18 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 		return nil, fmt.Errorf("read this route's offset metadata (group __causeway.*) on the target: %w", err)
 	}
 
-	// The route does not copy a promoted topic, so the reverse route of a failback forms no loop with it. The cluster
-	// ID is not compared, because the source may have been replaced since the promotion.
-	maps.DeleteFunc(w.topics, func(topic string, c *watchedTopic) bool { return w.isPromoted(topic, c.target) })
+	switch start {
+	case Discovered:
+		// The route does not copy a promoted topic, so the reverse route of a failback forms no loop with it. The cluster
+		// ID is not compared, because the source may have been replaced since the promotion.
+		maps.DeleteFunc(w.topics, func(topic string, c *watchedTopic) bool { return w.isPromoted(topic, c.target) })
+	case Returned:
+		for topic, to := range topics {
+			original := ClusterTopic{Cluster: ends.Target, Topic: to}
+			w.upstream[topic] = slices.DeleteFunc(w.upstream[topic], func(h Hop) bool { return h.From() == original })
+		}
+	case Resumed:
+	}
 	w.evaluate()
 	return w.Rejected(), nil
 }

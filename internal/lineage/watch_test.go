@@ -146,7 +146,7 @@ func TestOnlyTheLoopingTopicIsRejected(t *testing.T) {
 		require.Empty(t, w["A"].records, "nothing is written to the source")
 		time.Sleep(time.Second)
 		back := w.mirror("B", "A", "t", "own")
-		seen, err := NewWatch(back.cfg, w["B"], w["A"], hclog.NewNullLogger(), nil).Preview(t.Context(), back.ends, back.topics)
+		seen, err := NewWatch(back.cfg, w["B"], w["A"], hclog.NewNullLogger(), nil).Preview(t.Context(), back.ends, back.topics, Discovered)
 		require.NoError(t, err)
 		require.Empty(t, w["A"].records, "Preview writes nothing")
 		rejected := back.start(t.Context())
@@ -157,7 +157,7 @@ func TestOnlyTheLoopingTopicIsRejected(t *testing.T) {
 		require.Contains(t, w["A"].records[Group("@B@A@1")], "own")
 		require.NotContains(t, w["A"].records[Group("@B@A@1")], "t")
 		require.Empty(t, forward.review(t.Context()), "the older route continues")
-		seen, err = NewWatch(forward.cfg, w["A"], w["B"], hclog.NewNullLogger(), nil).Preview(t.Context(), forward.ends, forward.topics)
+		seen, err = NewWatch(forward.cfg, w["A"], w["B"], hclog.NewNullLogger(), nil).Preview(t.Context(), forward.ends, forward.topics, Discovered)
 		require.NoError(t, err)
 		require.Empty(t, seen)
 		require.Equal(t, []string{"t"}, back.review(t.Context()))
@@ -326,7 +326,7 @@ func TestPreviewFindsNoLoopForATopicThatWasFailedBack(t *testing.T) {
 		for _, ended := range []bool{false, true} {
 			record := WithPromoted("", []Promotion{{Cluster: "A", Topic: "t", Ended: ended}})
 			require.NoError(t, w["B"].SaveGroupMetadata(t.Context(), Group(forward.cfg.Route), map[string]string{"t": record}))
-			seen, err := NewWatch(forward.cfg, w["A"], w["B"], hclog.NewNullLogger(), nil).Preview(t.Context(), forward.ends, forward.topics)
+			seen, err := NewWatch(forward.cfg, w["A"], w["B"], hclog.NewNullLogger(), nil).Preview(t.Context(), forward.ends, forward.topics, Discovered)
 			require.NoError(t, err)
 			require.Equal(t, ended, seen["t"] != nil)
 		}

@@ -183,26 +183,38 @@ func (t *Table) conflict(topic, target, owner string) error {
 		nameOf(owner), topic, target, route.RemoveTopicCommand(nameOf(owner), topic), nameOf(t.Route))
 }
 
-// Conflict returns the reason why this route cannot own one of the topics, or "". targets maps source topics to target
-// topics. Conflict changes nothing, and it ignores routes that are only draining.
-func (t *Table) Conflict(ctx context.Context, targets map[string]string) (string, error) {
+// promoted returns the error for a topic whose target topic is in use by applications.
+func (t *Table) promoted(topic, owner string) error {
+	return status.RouteConflict.Haltf("route %s has promoted topic %s, so applications write to its target topic; "+
+		"the topic can change its route only after route %[1]s has moved it back; run %[3]s, which deletes nothing",
+		nameOf(owner), topic, route.RemoveTopicCommand(nameOf(t.Route), topic))
+}
+
+// Conflicts returns the topics that this route cannot own, with the reason. targets maps source topics to target topics.
+// Conflicts changes nothing, and it ignores routes that are only draining.
+func (t *Table) Conflicts(ctx context.Context, targets map[string]string) (map[string]error, error) {
 	claims, err := t.describe(ctx, targets)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	contested, err := t.rivals(ctx, claims)
-	for _, name := range slices.Sorted(maps.Keys(contested)) {
+	if err != nil {
+		return nil, err
+	}
+
+	conflicts := map[string]error{}
+	for name, topics := range contested {
 		a, err := t.Store.Inspect(ctx, name)
 		if err != nil {
-			return "", fmt.Errorf("read the state of route %s: %w", nameOf(name), err)
+			return conflicts, fmt.Errorf("read the state of route %s: %w", nameOf(name), err)
 		}
-		for _, topic := range slices.Sorted(maps.Keys(contested[name])) {
-			if t.holds(a, topic, contested[name][topic]) {
-				return t.conflict(topic, targets[topic], name).Error(), nil
+		for topic, r := range topics {
+			if t.holds(a, topic, r) {
+				conflicts[topic] = t.conflict(topic, targets[topic], name)
 			}
 		}
 	}
-	return "", err
+	return conflicts, nil
 }
 
 // Other is another route that owns a topic.
@@ -250,6 +262,33 @@ func (t *Table) Others(ctx context.Context, targetOf func(topic string) string) 
 		}
 	}
 	return others, err
+}
+
+// Settings returns the pauses and rate limits that topics have in the other routes that own them. targets maps source
+// topics to target topics. Settings contacts no cluster. The result is empty on ZooKeeper.
+func (t *Table) Settings(ctx context.Context, targets map[string]string) (map[string]route.TopicSettings, error) {
+	claims := map[string]Claim{}
+	for topic, target := range targets {
+		claims[topic] = Claim{Pair: Pair{Target: target}}
+	}
+	contested, err := t.rivals(ctx, claims)
+	if err != nil {
+		return nil, err
+	}
+
+	settings := map[string]route.TopicSettings{}
+	for name, topics := range contested {
+		a, err := t.Store.Inspect(ctx, name)
+		if err != nil {
+			return nil, fmt.Errorf("read the state of route %s: %w", nameOf(name), err)
+		}
+		for topic := range topics {
+			if a.Settings != nil {
+				settings[topic] = a.Settings[topic]
+			}
+		}
+	}
+	return settings, nil
 }
 
 // Lost returns those of the topics that another route owns.
@@ -300,17 +339,17 @@ func (h *handover) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	deselected := h.Deselected(h.from)
 	for topic, r := range h.topics {
-		switch running := a.Running[topic] && !r.moved; {
-		case h.holds(a, topic, r), running && time.Since(r.Wanted) > handoverWait:
+		// A reload starts the new route before the leader of the previous one has stopped the topic.
+		held := h.holds(a, topic, r)
+		leaving := held && a.Manual[topic] == 0 && deselected(topic)
+		running := leaving || a.Running[topic] && !r.moved
+		switch {
+		case held && !leaving, running && time.Since(r.Wanted) > handoverWait:
 			h.reject(topic, h.conflict(topic, h.claims[topic].Target, h.from))
 		case r.Promoted && !h.claims[topic].failback:
-			h.reject(topic, status.RouteConflict.Haltf("route %s has promoted topic %s, "+
-				"so applications write to target topic %s; only "+
-				"a route called %[1]s can run `causeway failback --route %[1]s`, so undo a rename; "+
-				"otherwise add the topic to route.topics.exclude of "+
-				"route %[4]s, or delete the target topic to copy it again",
-				nameOf(h.from), topic, r.Target, nameOf(h.Route)))
+			h.reject(topic, h.promoted(topic, h.from))
 		case running:
 			h.reject(topic, fmt.Errorf("waiting for the workers of route %s to stop topic %s", nameOf(h.from), topic))
 		}
@@ -335,12 +374,8 @@ func (h *handover) run(ctx context.Context) error {
 	copies = slices.DeleteFunc(copies, func(c offsets.BeginRequest) bool {
 		return h.rejected[c.Next.Partition.Topic] != nil
 	})
-	// The known gaps explain the records that the checkpoints have passed without a copy, so they are stored first.
-	gaps, err := offsets.Gaps(previous).Get(ctx, slices.Collect(maps.Keys(h.topics)))
-	if err != nil {
-		return err
-	}
-	if err = offsets.AddGaps(ctx, h.Checkpoints, gaps); err != nil {
+	// The rows come first, because the known gaps explain the records that the checkpoints have passed without a copy.
+	if err = h.copyRows(ctx, previous); err != nil {
 		return err
 	}
 	if err = h.Checkpoints.BeginAll(ctx, copies); err != nil {
@@ -350,6 +385,25 @@ func (h *handover) run(ctx context.Context) error {
 		return err
 	}
 	h.fence(ctx, previous, copies)
+	return nil
+}
+
+// copyRows copies the rows of Table.Follows. A failback has already stored those of its topics, and they are newer.
+func (h *handover) copyRows(ctx context.Context, previous offsets.DocumentStore) error {
+	targets := map[string]string{}
+	for topic := range h.topics {
+		if claim := h.claims[topic]; !claim.failback {
+			targets[topic] = claim.Target
+		}
+	}
+	if len(targets) == 0 {
+		return nil
+	}
+	for _, follow := range h.Follows {
+		if err := follow(ctx, previous, h.Checkpoints, targets); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

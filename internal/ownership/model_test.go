@@ -106,6 +106,8 @@ func (w *world) table(name string) *ownership.Table {
 	}
 	return &ownership.Table{
 		Route: name, Store: w, Checkpoints: kvstore.New(w, name), Source: ids, Target: ids, InFile: func(string) bool { return false },
+		Deselected: func(string) func(string) bool { return func(string) bool { return false } },
+		Follows:    []ownership.Follow{offsets.FollowGaps},
 		Scope: func(context.Context) (ownership.Scope, error) {
 			return ownership.Scope{Source: "s", Target: "t", Record: "token", Confirmed: true}, nil
 		},
@@ -347,7 +349,7 @@ func TestOnlyAFailbackTakesOverAPromotedTopic(t *testing.T) {
 	require.NoError(t, err)
 	w.workers, *w.routes["a"] = nil, modelRoute{}
 	_, err = w.start(t.Context(), "b", 0)
-	requireConflict(t, err, "`causeway failback --route ")
+	requireConflict(t, err, "`causeway topics remove orders --route ")
 
 	seed := offsets.Checkpoint{Partition: k.at.Partition, SourceOffset: 99, ProducerID: 77, LeaderEpoch: -1}
 	require.NoError(t, kvstore.New(w, "b").Begin(t.Context(), nil, seed))

@@ -37,6 +37,10 @@ type Store interface {
 // Cluster returns the IDs of topics. A topic that does not exist is omitted.
 type Cluster func(ctx context.Context, topics []string) (map[string]route.TopicID, error)
 
+// Follow copies the rows of some topics from the store of their previous owner. targets maps source topics to target
+// topics. It must be idempotent, and must not change the store from.
+type Follow func(ctx context.Context, from, to offsets.DocumentStore, targets map[string]string) error
+
 // Activity describes a route by its source topics.
 type Activity struct {
 	Stored   bool            // the route is in the list of the routes that were added at run time
@@ -73,6 +77,10 @@ type Table struct {
 	Source, Target Cluster
 	// InFile reports whether the configuration file of this process has a route.
 	InFile func(route string) bool
+	// Deselected returns a function that reports whether that file has a route, and its patterns omit a topic.
+	Deselected func(route string) func(topic string) bool
+	// Follows lists the stored rows that follow a topic to its next owner, in addition to the checkpoints.
+	Follows []Follow
 
 	scope atomic.Pointer[Scope] // valid if it is confirmed; see ResetScope
 }

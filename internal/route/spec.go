@@ -30,7 +30,7 @@ type Spec struct {
 	SyncACLs        bool              `json:"sync_acls,omitempty"`
 	PreserveOffsets bool              `json:"preserve_offsets,omitempty"`
 	// Like names a route of the configuration file. This route copies its isolation, delivery, policies, limits and sync
-	// settings.
+	// settings, and preserves offsets if that route does.
 	Like string `json:"like,omitempty"`
 	// OffsetsGroup is the consumer group name under which ZooKeeper stores the checkpoints.
 	OffsetsGroup string `json:"offsets_group,omitempty"`

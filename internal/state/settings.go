@@ -36,23 +36,10 @@ func OperatorSettings(all map[string]route.TopicSettings) map[string]route.Topic
 }
 
 func settingsToMigrate(current *coordination.State) map[string]route.TopicSettings {
-	all := map[string]route.TopicSettings{}
-	for name, settings := range current.Settings {
-		if !settings.IsZero() && !route.IsFingerprint(name) { // the next leader publishes its own fingerprints
-			all[name] = settings.Clone()
-		}
-	}
-
-	// The assignment is not migrated, so a pause that is stored in the assignment becomes a setting.
-	for name, topic := range current.Topics {
-		for partition := range topic.Assigned {
-			if topic.Blacklisted(partition) {
-				settings := all[name]
-				settings.Pause(partition, true)
-				all[name] = settings
-			}
-		}
-	}
+	all := current.SettingsWithPauses() // the assignment is not migrated
+	maps.DeleteFunc(all, func(name string, settings route.TopicSettings) bool {
+		return settings.IsZero() || route.IsFingerprint(name) // the next leader publishes its own fingerprints
+	})
 	return all
 }
 

@@ -1,6 +1,8 @@
 package topicconfig
 
 import (
+	"context"
+	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -32,6 +34,11 @@ type Record struct {
 // Records returns the table of a route's records. Its keys are the names of target topics.
 func Records(store offsets.DocumentStore) offsets.Table[Record] {
 	return offsets.Table[Record]{Store: store, Name: "target-topics"}
+}
+
+// FollowRecords is the ownership.Follow of the records.
+func FollowRecords(ctx context.Context, from, to offsets.DocumentStore, targets map[string]string) error {
+	return Records(from).CopyTo(ctx, to, slices.Collect(maps.Values(targets)))
 }
 
 // BeforeCreate returns the record to store before a CreateTopics request with the given configs. Several workers may

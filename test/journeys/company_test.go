@@ -189,6 +189,10 @@ func (c *company) perform(words []string) (output string) {
 	case is("create-topic", 3):
 		_, err := c.siteNamed(words[1]).Admin.CreateTopic(c.t.Context(), int32(c.number(words[3])), 1, nil, words[2])
 		require.NoError(c.t, err)
+	case is("set-config", 4):
+		c.setConfig(c.siteNamed(words[1]), words[2], words[3], words[4])
+	case is("show-config", 3):
+		return c.showConfig(c.siteNamed(words[1]), words[2], words[3])
 	case is("start-app", 3):
 		return c.application(words[1]).start(words[2], words[3])
 	case is("produce", 2):

@@ -25,6 +25,8 @@
 //	cut-off CLUSTER                     blocks all connections from Causeway to a cluster and its registry
 //	reconnect CLUSTER                   ends that
 //	create-topic CLUSTER TOPIC COUNT    creates a topic with COUNT partitions
+//	set-config CLUSTER TOPIC KEY VALUE  changes a topic config
+//	show-config CLUSTER TOPIC KEY       prints its value
 //	start-app GROUP TOPIC BOOTSTRAP     starts an application, which produces to the topic and consumes it in the group
 //	produce GROUP COUNT                 lets that application produce COUNT records
 //	stop-app GROUP                      stops it; a later start-app continues to count what it has read

@@ -151,7 +151,8 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	identity, err := source.Groups.Identify(ctx, slices.Collect(maps.Keys(topics)))
 	if err == nil {
 		watch.SetSource(identity)
-		looping, err = watch.Preview(ctx, lineage.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
+		ends := lineage.Identity{Source: source.id, Target: target.id, Producer: -1}
+		looping, err = watch.Preview(ctx, ends, topics, lineage.Discovered)
 	}
 	if err != nil {
 		p.add(result{
