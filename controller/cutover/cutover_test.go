@@ -70,6 +70,7 @@ type fakeRoute struct {
 	manager  *Manager
 	unmapped bool // the target topic is unknown
 	excluded bool
+	follower bool                  // another process leads the direction
 	onRemove func(context.Context) // may be nil
 }
 
@@ -218,7 +219,10 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	}
 	manage(route.Forward, p.forward, p.reverse, p.a, p.b)
 	manage(route.Reverse, p.reverse, p.forward, p.b, p.a)
-	runs := []func(context.Context) error{p.forward.manager.Lead(ctx), p.reverse.manager.Lead(ctx)}
+	runs := []func(context.Context) error{p.forward.manager.Lead(ctx)}
+	if !p.reverse.follower {
+		runs = append(runs, p.reverse.manager.Lead(ctx))
+	}
 	for _, run := range runs {
 		leader.Go(func() { _ = run(ctx) })
 	}

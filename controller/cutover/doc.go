@@ -19,6 +19,9 @@
 // has four: with and without --reverse, in promote.go and in switch.go. In switch.go, wrap it in beforeSwitch if it
 // precedes the commit of the switch.
 //
+// A step changes the state of a topic with a transition of package topicstate. admission.go and newtopics.go do that for
+// new topics, and listing.go derives from the states which directions run.
+//
 // Package destination chooses the direction for a request. The request passes through selection.go, which selects the
 // topics and recognizes a repeated request, and start.go, which runs the dry run. Package plan then stores the plan and
 // retries its steps. A step reads with package observe, decides with package check, and reaches the opposite direction

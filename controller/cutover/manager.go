@@ -442,6 +442,12 @@ func (m *Manager) Adding(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
+	if forward := current.env.forward(); forward != nil {
+		conflicts := forward.newTopics().latestConflicts()
+		if slices.Contains(conflicts, topic) || slices.Contains(conflicts, m.deps.TargetName(topic)) {
+			return &route.InvalidError{Key: "topic", Value: topic, Reason: status.TopicOnBothClusters.Entry().Summary}
+		}
+	}
 	return current.admission.record(ctx, []string{topic})
 }
 

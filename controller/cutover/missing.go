@@ -94,7 +94,7 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 // noteFinding adds a difference to NotCounted that no partition shows.
 func (t *Totals) noteFinding(code status.Code) {
 	const text = "topics without a copy"
-	if code == status.TopicNotMirrored && !slices.Contains(t.NotCounted, text) {
+	if (code == status.TopicNotMirrored || code == status.TopicOnBothClusters) && !slices.Contains(t.NotCounted, text) {
 		t.NotCounted = append(slices.Clip(t.NotCounted), text)
 	}
 }

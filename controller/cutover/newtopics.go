@@ -205,11 +205,12 @@ func (n *newTopics) createdOnTarget(ctx context.Context) (map[string]observe.Top
 // conditions returns a condition for each topic that applications write on both clusters. It does no I/O.
 func (n *newTopics) conditions() (all []status.Condition) {
 	both := n.directions()
-	for _, name := range *cmp.Or(n.conflicts.Load(), &[]string{}) {
+	for _, name := range n.latestConflicts() {
 		if !both.own.knows(name) {
-			message := "both clusters have records in the new topic " + name + ", so its active cluster is unknown"
-			all = append(all, status.TopicNotMirrored.Of(status.ScopeTopic, name, message))
+			all = append(all, status.TopicOnBothClusters.Of(status.ScopeTopic, name, ""))
 		}
 	}
 	return all
 }
+
+func (n *newTopics) latestConflicts() []string { return *cmp.Or(n.conflicts.Load(), &[]string{}) }

@@ -1337,6 +1337,15 @@
     used_on_target: >-
       None, if the application has moved to {target}. If that was only a trial, stop its consumers, and run
       `causeway groups sync GROUP --force --topics TOPIC --route ROUTE` before you start the application.
+- code: topic_on_both_clusters
+  severity: info
+  summary: both clusters have records in a new topic, so the route cannot tell which one to copy
+  remedy: >-
+    Find out which of the two topics no application uses. Save its records if they are needed, and delete it. The route then
+    mirrors the other one. If both are in use, add the topic to `route.topics.exclude`.
+  failover: not ready
+  ignorable: true
+  of_topics: true
 - code: topic_not_mirrored
   severity: info
   summary: topics match the route's patterns, but neither direction mirrors them

@@ -258,6 +258,7 @@ const (
 	GroupNotSelected      Code = "group_not_selected"
 	GroupNotSynced        Code = "group_not_synced"
 	OutputsNotMirrored    Code = "outputs_not_mirrored"
+	TopicOnBothClusters   Code = "topic_on_both_clusters"
 	TopicNotMirrored      Code = "topic_not_mirrored"
 	InternalTopicsRenamed Code = "internal_topics_renamed"
 	OutputsUnknown        Code = "outputs_unknown"

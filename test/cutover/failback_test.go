@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
@@ -246,28 +246,24 @@ func TestNextLeaderFinishesThePlan(t *testing.T) {
 	})
 }
 
-func TestCutoverOfTheWholeRouteCoversNewTopicsOnBothSites(t *testing.T) {
+func TestNewTopicsOfBothSitesAreMirroredAfterAFailback(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.topics = `include: ["pay.*"], rename: "{source}.{topic}"`
 		w.a.create("pay-old", 1)
 		m := w.run()
 		require.True(t, m.failOverEarly().WholeRoute)
-		w.a.create("pay-both", 1)
-		stranded, fresh := w.a.produce("pay-both", 2), map[string][]string{}
-		for _, topic := range []string{"pay-both", "pay-new", "other"} {
-			w.b.create("a."+topic, 1)
-			fresh[topic] = w.b.produce("a."+topic, 3)
-		}
-		require.Equal(t, stranded, m.stranded("pay-both"))
+		w.b.create("a.pay-new", 1)
+		w.b.create("a.other", 1)
+		fresh := w.b.produce("a.pay-new", 3)
 
 		plan := m.do(cutover.Failback)
-		require.Equal(t, []string{"pay-both", "pay-new", "pay-old"}, plan.Topics)
-		require.Subset(t, codes(plan.Warnings), []status.Code{status.StrandedRecords, status.TopicCreatedOnTarget})
+		require.Equal(t, []string{"pay-old"}, plan.Topics)
+		require.Contains(t, codes(plan.Warnings), status.TopicCreatedOnTarget)
+		w.a.create("pay-late", 1)
+		w.b.AwaitValues("a.pay-late", w.a.produce("pay-late", 2))
 		w.b.create("a.pay-later", 1)
 		w.a.AwaitValues("pay-later", w.b.produce("a.pay-later", 1))
-		w.a.AwaitValues("pay-new", fresh["pay-new"])
-		w.a.AwaitValues("pay-both", slices.Concat(stranded, fresh["pay-both"]))
-		require.Equal(t, fresh["pay-both"], w.b.Values("a.pay-both"))
+		w.a.AwaitValues("pay-new", fresh)
 		require.Nil(t, w.a.fake.TopicInfo("other"))
 	})
 }

@@ -82,7 +82,7 @@ func TestDiscoveryFollowsTheLastTopic(t *testing.T) {
 	})
 }
 
-func TestTopicWithoutACopyLimitsTheReadiness(t *testing.T) {
+func TestNewTopicsAreMirroredWhileBothDirectionsHaveTopics(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.b.create("unrelated", 1)
 		w.b.produce("unrelated", 1)
@@ -93,22 +93,16 @@ func TestTopicWithoutACopyLimitsTheReadiness(t *testing.T) {
 		back.awaitProblems()
 
 		w.b.create("new", 1)
-		written := w.b.produce("new", 1)
-		back.refused(status.TopicNotMirrored, cutover.Promote)
-		back.awaitProblems(status.TopicNotMirrored)
-		m.succeed("failback", "--topics", "new", "--yes")
-		w.a.AwaitValues("new", written)
+		w.a.AwaitValues("new", w.b.produce("new", 1))
 		back.awaitProblems()
 
 		m.moveTo("b", "--topics", "two")
-		back.awaitProblems()
 		w.a.create("late", 1)
-		written = w.a.produce("late", 1)
-		require.Contains(t, codes(m.cutover(cutover.Promote, m.Route, "--to", "b").Warnings), status.TopicNotMirrored)
-		back.awaitProblems(status.TopicNotMirrored)
-		m.succeed("failback", "--topics", "late", "--yes")
-		w.b.AwaitValues("late", written)
-		back.awaitProblems()
+		written := w.a.produce("late", 1)
+		require.Equal(t, []string{"late"}, m.cutover(cutover.Promote, m.Route, "--to", "b").Topics)
+		require.Equal(t, written, w.b.Values("late"))
+		require.Nil(t, w.a.fake.TopicInfo("unrelated"))
+		require.Len(t, w.a.Values("removed"), 1)
 	})
 }
 
@@ -171,14 +165,15 @@ func TestRetirementOfOneTopicKeepsTheStandbyOfTheOthers(t *testing.T) {
 		for _, name := range []string{"one", "two", "three"} {
 			w.b.produce(name, 1)
 		}
-		// Until worker.shutdown_timeout, the workers still try to write the batches that they have in flight.
 		holds(t, func() bool { return m.wait("") != nil })
 
 		w.a.restore()
 		w.a.Reconnect()
 		w.a.AwaitValues("three", w.b.Values("three"))
-		holds(t, func() bool { return len(w.a.Values("one"))+len(w.a.Values("two")) == 2 })
 		m.awaitStatus(status.StateMirroring, 0)
+		copied := len(w.a.Values("two")) // the workers may have continued until their direction had a leader again
+		w.b.produce("two", 1)
+		holds(t, func() bool { return len(w.a.Values("one")) == 1 && len(w.a.Values("two")) == copied })
 		m.succeed("cutovers", "retire", "--yes")
 		m.awaitStatus(status.StateRetired, 0)
 	})

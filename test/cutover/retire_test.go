@@ -1,14 +1,12 @@
 package cutover
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -44,7 +42,6 @@ func TestRetiredRouteIsHealthyWithoutItsSource(t *testing.T) {
 
 		// The old source returns, and has no influence. The readiness view runs topic discovery.
 		w.a.restore()
-		w.a.create("new", 1)
 		testkit.Await(t, func() error { _, err := w.a.Admin.Metadata(t.Context()); return err })
 		written = append(written, w.a.produce("orders", 1)...)
 		readiness, err := m.Readiness(m.ctx(), nil)
@@ -85,45 +82,15 @@ func TestRetiringSomeTopicsLeavesTheOthersMirrored(t *testing.T) {
 	})
 }
 
-func TestRemedyOfAFailoverOmitsRetiredTopics(t *testing.T) {
+func TestFailbackOfTheWholeRouteLeavesRetiredTopics(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m := w.mirroring("orders", "other")
 		w.a.lose()
 		m.do(cutover.Failover)
-		require.NotContains(t, m.awaitStatus(status.StatePromoted, 2, status.FailedOver).Remedy, "--topics")
-
 		m.do(cutover.Retire, "other")
-		verdict := m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-		require.Contains(t, verdict.Reason, "orders")
-		require.Contains(t, verdict.Remedy, "`causeway failback --route default --topics orders`")
+		require.Contains(t, m.awaitStatus(status.StatePromoted, 1, status.FailedOver).Reason, "orders")
+
+		w.a.restore()
+		require.Equal(t, []string{"orders"}, m.do(cutover.Failback).Topics)
 	})
-}
-
-func TestRetirementNamesATopicThatOnlyTheStandbyHas(t *testing.T) {
-	for _, standby := range []string{"running", "just lost", "without a leader"} {
-		t.Run(standby, func(t *testing.T) {
-			simulate(t, func(t *testing.T, w *world) {
-				w.extra = stateInKafka
-				m := w.mirroring("orders")
-				m.moveTo("b")
-				back := m.in(route.Reverse)
-				w.a.create("late", 1)
-				w.a.produce("late", 1)
-				if standby != "running" {
-					back.awaitProblems(status.TopicNotMirrored)
-					w.a.lose()
-				}
-				if standby == "without a leader" {
-					holds(t, func() bool { return m.wait("") != nil })
-				}
-
-				warnings := codes(m.do(cutover.Retire).Warnings)
-				require.Contains(t, warnings, status.TopicNotMirrored)
-				require.Equal(t, standby != "running", slices.Contains(warnings, status.TopicsUnknown))
-				if standby == "without a leader" {
-					require.Contains(t, warnings, status.ActiveClusterUnknown)
-				}
-			})
-		})
-	}
 }

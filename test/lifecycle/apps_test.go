@@ -289,6 +289,9 @@ func (w *world) create(t *topic, s *site) {
 	if s.down || t.moving || t.on[s].exists() || t == w.topics[2] && !w.has("pattern") {
 		return
 	}
+	if t == w.topics[2] && !w.placeNewTopic(s) {
+		return
+	}
 
 	// Identical offsets need an empty target. A failback keeps the stranded records of a topic that the active cluster
 	// lacks, so the mirror appends the records of the new topic after them.

@@ -859,12 +859,12 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 type cutover struct {
 	pendingCutover
 
-	kind          string
-	topics        []string
-	remaining     []string // the topics for which the cutover has ended early
-	promoted      []string // the remaining topics of a `promote --reverse` that are promoted
-	stopped       bool     // the remaining topics may not be mirrored until the operator repeats the rebuild
-	patterns      bool     // it also covers the topics that do not exist yet
+	kind      string
+	topics    []string
+	remaining []string // the topics for which the cutover has ended early
+	promoted  []string // the remaining topics of a `promote --reverse` that are promoted
+	stopped   bool     // the remaining topics may not be mirrored until the operator repeats the rebuild
+
 	gaps          map[partitionID]offsetRange
 	missing       map[partitionID]int64 // also counts the known gaps before the cutover offset
 	decisions     decisions
@@ -963,7 +963,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 	for _, p := range plans {
 		w.cutovers[p.ID] = true
 		c := cutover{
-			id: p.ID, kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining), patterns: p.WholeRoute,
+			id: p.ID, kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining),
 			gaps: map[partitionID]offsetRange{}, exact: exactness{}, warnings: map[string][]string{},
 			missing: map[partitionID]int64{}, decisions: p.Decisions, stopped: strings.Contains(p.Reason, stoppedNotice),
 			direction: p.Direction, subjects: map[string][]string{}, skipsNothing: map[string]map[partitionID]bool{},
@@ -1154,7 +1154,7 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 		r.intent = abortOnSource
 	}
 	if c.Code == topicNotMirrored {
-		r.intent = copyBack
+		r.intent = addTopic
 	}
 	if strings.Contains(c.Message, "the source lists no ACL at all") { // it was replaced, and became active before an ACL sync
 		r.intent = createACL

@@ -41,6 +41,7 @@ func (w *world) configKeys(patterns []string) []configKey {
 		{"", "route.source", section{"name": "a", "bootstrap": []string{w.sites[0].address}}},
 		{"", "route.target", section{"name": "b", "bootstrap": []string{w.sites[1].address}}},
 		{"", "route.topics.include", append(w.includePatterns(), patterns...)},
+		{"", "route.topics.exclude", w.excludePatterns()},
 		{"", "route.topics.rules", w.reloadedRules(patterns)},
 		{"", "route.topics.shared", w.sharesTarget()},
 		{"", "route.topics.discover_interval", w.discoverInterval().String()},

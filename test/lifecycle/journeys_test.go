@@ -35,6 +35,7 @@ func journeyActions() []action {
 		{"grant-unsynced", application, 0, [][]string{topics}, func(w *world, a arguments) {
 			w.grantUnsynced(a.topic(), a.topic().active)
 		}},
+		{"select-wave", operator, 0, nil, func(w *world, _ arguments) { w.selectWave() }},
 		{"neighbor", operator, 0, [][]string{{"promote", "reverse"}}, func(w *world, a arguments) {
 			w.runNeighbor(a.is("reverse"))
 		}},

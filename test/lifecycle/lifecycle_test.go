@@ -118,6 +118,7 @@ func generateAll(first, last uint64) (all []namedScenario) {
 	for seed := first; seed <= last; seed++ {
 		s := withRules(withDataOptions(generate(seed), seed), seed)
 		s = withMistakes(s, seed)
+		s = withWaves(s, seed)
 		s = withRepetitions(s, seed)
 		s = withSchemas(s, seed)
 		s = withinAssumptions(s, seed)

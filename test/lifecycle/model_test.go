@@ -111,7 +111,9 @@ type topic struct {
 	shifted         bool // a cutover has reported different offsets, or the topic was created with a non-empty target
 	undrained       bool // a cutover may have left an aborted transaction on the old source
 	planned         bool // the latest promotion was not a failover
-	onlyByPattern   bool // a cutover of the whole route covers the topic, but the mirror has not named it since
+	known           bool // the mirror has copied the topic, or a command has named it
+	afterMove       bool // applications have created the topic on b after a move that is still in effect
+	unselected      bool // the file does not select the topic yet; it also counts as removed
 	raced           bool // an application may have written during a cutover command
 	undone          bool // an undo may have left a fence or an aborted transaction on the standby
 	copiedBack      bool // a rebuild has replaced the topic on the cluster a with a copy from b
@@ -119,7 +121,6 @@ type topic struct {
 	transactional   bool
 	unsynced        map[*site]bool  // the clusters with an ACL that the mirror does not sync
 	stoppedBy       string          // the kind of the command that has stopped the topic
-	lastPlan        string          // the ID of the latest cutover that has finished for the topic
 	stranded        []entry         // the records that the latest promotion has left behind
 	lostFences      []fence         // removed by a deletion of the topic or by a truncation
 	revoked         map[string]bool // access that was revoked on the active cluster
@@ -159,7 +160,8 @@ func newModel(active *site) model {
 	m := model{records: map[string]*record{}, cutovers: map[string]bool{}}
 	for _, name := range []string{"t1", "t2", "t3"} {
 		m.topics = append(m.topics, &topic{
-			name: name, route: forward, active: active, groups: newGroups(), on: map[*site]*replica{active: {}, active.other: {}},
+			known: name != "t3",
+			name:  name, route: forward, active: active, groups: newGroups(), on: map[*site]*replica{active: {}, active.other: {}},
 			offline: map[*site]bool{}, revoked: map[string]bool{}, ownACLs: map[string]bool{},
 			possessions: newPossessions(), unsynced: map[*site]bool{},
 		})

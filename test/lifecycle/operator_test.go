@@ -336,7 +336,6 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	for _, t := range w.selected(s) {
 		before[t] = maps.Clone(t.on)
 	}
-	w.pending.absent = slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t.on[t.active].exists() })
 	w.repeatable = nil
 	again := &repeatable{selection: s, kind: kind, flags: w.cutoverFlags(kind, s)}
 	command, finished := w.cutoverCommand(kind, s, accept), make(chan struct{})
@@ -382,14 +381,8 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 			t.stoppedBy = kind
 		}
 	}
-	// The plan for the last topic of a direction covers the whole route, so it takes in a topic that only its destination
-	// has. A command that has lost its server prints no report.
-	if future := w.topics[2]; !future.on[future.active].exists() {
-		unreported := len(result.topics) == 0 && len(result.refusedWith) == 0 && future.on[future.active.other].exists()
-		future.moving = future.moving || unreported || slices.Contains(result.topics, future.name)
-	}
-	// The command may resume discovery, which then copies a topic that only the old source has.
-	if future := w.topics[2]; future.onlyByPattern && future.on[future.active.other].exists() {
+	// A command can run the discovery that finds a new topic, or start the direction that does.
+	if future := w.topics[2]; !future.known && future.on[future.active].exists() {
 		future.moving = true
 	}
 	w.settled, result.disturbed = false, w.pending.disturbed
@@ -407,9 +400,6 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		}
 	}
 	w.observe()
-	if result.done && promotes(kind) && s.whole {
-		w.followRepeatedPromotion(s)
-	}
 	if result.done && !result.disturbed && slices.Contains(result.topics, s.topic.name) && kind != rebuildCopy {
 		w.repeatable = again
 	}
@@ -471,7 +461,6 @@ type pendingCutover struct {
 	changed   bool   // that step may have changed the clusters, or what the mirror can know about them
 	started   time.Time
 	before    map[*topic]replicas // the selected topics, when the command started
-	absent    []*topic            // the topics, selected or not, that their active cluster did not have then
 
 	afterDelete bool // the fault has happened after a rebuild had finished "delete" for its first topics
 	beforeCopy  bool // it has also preceded the rebuild's last check of those topics
@@ -484,7 +473,6 @@ func (w *world) learnCutovers() {
 		return
 	}
 	w.read(false)
-	all := w.selected(w.pending.topic.selection(true))
 	for _, t := range w.topics {
 		t.moving = false
 	}
@@ -493,17 +481,14 @@ func (w *world) learnCutovers() {
 		if c.kind == retire { // the forward direction runs it if the state of the reverse direction is unreachable
 			c.route = c.direction
 		}
-		c.limitRetirement(w.topics)
 		skipped := func(t *topic) bool { return c.kind == reverse && c.warnsOf("already_done", t) }
-		onlyPromoted := len(c.promoted) > 0 && len(c.remaining) == len(c.topics) // the opposite direction has not started
-		progressed := onlyPromoted || len(c.remaining) < len(c.topics)
-		keepsPromotion := onlyPromoted || slices.ContainsFunc(all, func(t *topic) bool { return skipped(t) && t.phase == promoted })
 		for _, t := range w.topics { // a rebuild also covers the topics that were failed back
-			// An unfinished rebuild has taken its topic out of the direction, like `topics remove`.
-			excluded := t.removed || t.stopped && t.on[t.active].exists() && c.kind != retire
-			// A cutover of a whole route also covers the topics that do not exist yet.
-			unnamed := slices.Contains(all, t) && (c.patterns || c.whole && promotes(c.kind) && c.route == forward && w.topics[2].route == forward) &&
-				progressed && !excluded && (t.phase != retired || !promotes(c.kind) && !t.on[t.active].exists())
+			if slices.Contains(c.topics, t.name) && !t.known { // the mirror has found it before the model has
+				t.known = true
+				if t.phase == retired {
+					t.place(t.active, backward, mirroring)
+				}
+			}
 			switch {
 			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):
 				w.checkCutover(t, &c)
@@ -517,43 +502,16 @@ func (w *world) learnCutovers() {
 					t.stopped = true
 					t.stoppedBy = c.kind
 				}
-			case skipped(t), c.supersededFor(t):
-			case unnamed && (keepsPromotion || t == w.topics[2] && c.partlyFailedBack()) && !slices.Contains(c.topics, t.name):
-				if t.phase == mirroring && promotes(c.kind) { // only the last failback includes the topic
-					w.checkCutover(t, &c)
-				}
-			case slices.Contains(c.topics, t.name) || unnamed:
+			case skipped(t):
+			case slices.Contains(c.topics, t.name):
 				w.applyCutover(t, &c)
 			}
 		}
-		w.followUndo(&c)
-		w.followWholeRetirement(&c)
-	}
-	w.followMigration()
-}
-
-// supersededFor reports whether a retirement has no lasting effect on a topic. While the cluster a is unreachable, the
-// forward direction can retire a topic that has moved back to a, and warns with active_cluster_unknown. When a returns,
-// its promotion applies again. The model may read that plan only after later ones.
-func (c *cutover) supersededFor(t *topic) bool {
-	return c.kind == retire && !c.patterns && c.missesMoveOf(t)
-}
-
-func (c *cutover) missesMoveOf(t *topic) bool {
-	return t.phase == promoted && t.route != c.route || c.id < t.lastPlan
-}
-
-// limitRetirement turns a retirement of the whole route into one of its named topics, if one of them has moved back.
-func (c *cutover) limitRetirement(topics []*topic) {
-	movedBack := func(t *topic) bool { return slices.Contains(c.topics, t.name) && c.missesMoveOf(t) }
-	if c.kind == retire && slices.ContainsFunc(topics, movedBack) {
-		c.patterns = false
 	}
 }
 
 // applyCutover checks a cutover that has finished for a topic, and updates the model.
 func (w *world) applyCutover(t *topic, c *cutover) {
-	t.lastPlan = max(t.lastPlan, c.id)
 	if promotes(c.kind) && t.phase == mirroring {
 		w.checkCutover(t, c)
 	}
@@ -568,9 +526,6 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	}
 	switch {
 	case c.kind == retire && (t.phase == promoted || t.phase == mirroring && t.route == backward):
-		if t.phase == mirroring {
-			t.onlyByPattern = !t.on[t.active].exists() || !t.on[t.active.other].exists()
-		}
 		t.route = c.route
 		t.phase = retired
 		giveUpGaps([]*topic{t})
@@ -585,29 +540,13 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
 		t.stopped = false
-		t.noteFirstCopy(c)
 	}
-	t.onlyByPattern = t.onlyByPattern && t.phase != mirroring && !slices.Contains(c.topics, t.name)
 	w.noteLateWrite(t, c)
 
 	// The new standby can be too long because of a stranded tail, which may be an aborted transaction, or because of a fence.
 	t.undrained = t.undrained || c.kind == failover || c.disturbed
 	explained := c.kind == undo || t.had("stranded") || t.undrained && t.transactional
 	t.shifted = t.shifted || explained && c.warnsOf("offsets_differ", t)
-	t.removed = t.removed || c.warnsOf("topic_on_both_clusters", t) // the route leaves it out
-}
-
-// noteFirstCopy handles a failback that copies a topic in full, because only the active cluster has it. The mirror must then
-// also copy the records that an earlier cutover has stranded there.
-func (t *topic) noteFirstCopy(c *cutover) {
-	if !c.warnsOf("topic_created_on_target", t) {
-		return
-	}
-	for _, p := range t.on[t.active].partitions {
-		for _, e := range p.entries {
-			e.inGap = false
-		}
-	}
 }
 
 // noteLateWrite handles a cutover that turns the active cluster directly into a standby. A write after the last read of
@@ -768,7 +707,7 @@ func (w *world) pause(s selection, paused bool) {
 
 // removeTopic ends the oracle's expectations even if the command fails, because it may still have had its effect.
 func (w *world) removeTopic(t *topic) {
-	if !t.moving && (t.on[t.active].exists() || t.had("deleted")) {
+	if !t.moving && !t.unselected && (t.known || t.phase == mirroring) && (t.on[t.active].exists() || t.had("deleted")) {
 		t.removed, w.settled = true, false
 		t.note("removed", t.active)
 		w.selectTopic(t, false)
@@ -776,12 +715,15 @@ func (w *world) removeTopic(t *topic) {
 }
 
 func (w *world) addTopic(t *topic) {
-	if t.moving || !t.on[t.active].exists() {
+	if t.unselected {
+		w.selectWave()
+		return
+	}
+	if t.moving || !t.on[t.active].exists() || !t.known && t.phase == retired {
 		return
 	}
 	if w.selectTopic(t, true) {
 		t.removed, w.settled = false, false
-		w.followDiscovery()
 	}
 }
 
@@ -839,7 +781,7 @@ const (
 	alignConfig = "align config"
 	alterConfig = "kafka-configs.sh --alter"
 	createTopic = "create topic"
-	copyBack    = "failback --topics"
+	addTopic    = "topics add"
 	createACL   = "create ACL"
 
 	abortOnSource  = "kafka-transactions.sh abort on the source"
@@ -878,8 +820,8 @@ func (w *world) follow(r remedy, nested bool) {
 			if t.removed {
 				w.addTopic(t)
 			}
-		case copyBack:
-			w.copyBack(t)
+		case addTopic:
+			w.addTopic(t)
 		case createACL:
 			w.grant(t, t.active, principals[0], "read")
 			w.read(true)
@@ -890,8 +832,7 @@ func (w *world) follow(r remedy, nested bool) {
 		case acceptGaps:
 			w.acceptGaps(t.selection(false))
 		case failback, rebuild:
-			// A cutover of the whole route also promotes a new topic that only the old source has.
-			known := t.on[t.active].exists() || t.had("deleted") || t.phase == promoted && t.had("created")
+			known := t.on[t.active].exists() || t.had("deleted")
 			known = known || r.topic == t // a remedy can also name a topic that has failed over before its copy was created
 			if r.intent == failback && (t.phase != promoted || !nested) || !known ||
 				t.phase == mirroring && t.route == r.route {

@@ -47,7 +47,7 @@ func (w *world) observe() {
 	if w.moving() {
 		w.learnCutovers()
 	}
-	w.followDiscovery()
+	w.followNewTopic()
 	w.learnLosses()
 	w.createMissingTopics()
 	w.checkGateways()
@@ -257,15 +257,6 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry)
 
 // checkCutover compares the report of a promote or a failover with the clusters, and moves the applications.
 func (w *world) checkCutover(t *topic, c *cutover) {
-	// `promote --reverse` copies a topic that only its destination has. The old source may have a part of that new copy by
-	// now. No application has used the copy, so the checks must see the old source without the topic.
-	if slices.Contains(c.absent, t) && c.warnsOf("topic_created_on_target", t) {
-		source := t.active
-		newCopy := t.on[source]
-		t.on[source] = &replica{access: newCopy.access}
-		defer func() { t.on[source] = newCopy }()
-	}
-
 	from, to := t.on[t.active], t.on[t.active.other]
 	w.checkPromotedOffsets(t, c)
 	w.checkCutoverEquivalence(t, c)
@@ -318,17 +309,14 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 	}
 	w.checkAccessMove(t, c)
 	t.move(promoted)
-	t.onlyByPattern = !slices.Contains(c.topics, t.name)
 }
 
 // checkAccessMove checks that the applications have the same access on the new active cluster.
 func (w *world) checkAccessMove(t *topic, c *cutover) {
 	from, to := t.on[t.active], t.on[t.active.other]
-	// No client moves with a topic that was created on the destination, even if the old source had an empty topic.
-	adopted := t.had("created-standby") && c.warnsOf("topic_created_on_target", t)
 	for _, access := range w.accesses() {
 		differs := from.access[access] != to.access[access]
-		unrelated := adopted || !from.exists() || !to.exists() || t.ownACLs[access]
+		unrelated := !from.exists() || !to.exists() || t.ownACLs[access]
 		if unrelated || differs && w.exempt("access-differs", flaw{topic: t, subject: access, cutover: c}) {
 			t.ownACLs[access] = t.ownACLs[access] || differs
 			continue
@@ -408,7 +396,6 @@ func (t *topic) move(next phase) {
 	t.phase = next
 	t.generation++
 	t.ready = false
-	t.onlyByPattern = false
 	for name, old := range t.groups {
 		old.joinedStandby = time.Time{}
 		clear(old.readOnStandby)

@@ -16,15 +16,6 @@ func (w *world) existingTopics() []*topic {
 	return slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t.removed || !t.on[t.active].exists() })
 }
 
-// copyBack follows the remedy for a new topic that no direction mirrors. The cluster that has it becomes its active cluster.
-func (w *world) copyBack(t *topic) {
-	if t.phase == mirroring && !t.on[t.active].exists() {
-		t.move(promoted)
-		t.planned = true
-	}
-	w.cutOver(failback, t.selection(false), true)
-}
-
 // checkTopicsCopied checks that every matching topic of the active cluster has a copy if the route is ready.
 func (w *world) checkTopicsCopied(verdict status) {
 	for _, t := range w.topics {
@@ -75,7 +66,7 @@ func (w *world) checkAlarms(verdict status) {
 
 	existing := w.existingTopics()
 	needsStandby := func(t *topic) bool { return t.phase != retired || !w.onlyFaults("outage-"+t.active.other.name) }
-	finished := len(existing) >= 2 && w.topics[2].phase == retired && !slices.ContainsFunc(existing, needsStandby)
+	finished := len(existing) >= 2 && !slices.ContainsFunc(existing, needsStandby)
 	if finished && !verdict.healthy && !w.activeRegistryFails() {
 		w.violate(13, "retired-but-unhealthy/"+strings.Join(verdict.problems(), "+"), existing[0], "%s", verdict)
 	}

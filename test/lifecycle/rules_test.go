@@ -106,6 +106,8 @@ func (w *world) patternOf(topics ...*topic) string {
 // includePatterns returns route.topics.include.
 func (w *world) includePatterns() []string {
 	switch {
+	case !w.has("pattern") && w.topics[1].unselected:
+		return []string{w.patternOf(w.topics[0])}
 	case !w.has("pattern"):
 		return []string{w.patternOf(w.topics[0]), w.patternOf(w.topics[1])}
 	case w.has("prefix-of-t1-removed"):
@@ -114,6 +116,14 @@ func (w *world) includePatterns() []string {
 		return []string{`prod\.t.*`}
 	}
 	return []string{"t.*"}
+}
+
+// excludePatterns returns route.topics.exclude.
+func (w *world) excludePatterns() []string {
+	if w.has("pattern") && w.topics[1].unselected {
+		return []string{w.patternOf(w.topics[1])}
+	}
+	return []string{}
 }
 
 // rules returns route.topics.rules.

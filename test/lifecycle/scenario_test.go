@@ -97,7 +97,7 @@ func parseScenario(text string) (scenario, error) {
 }
 
 func optionNames() []string {
-	names := []string{"processor", "second-deployment", "journey", "rebuilds-copy", "avoids-rebuilds"}
+	names := []string{"processor", "second-deployment", "journey", "waves", "rebuilds-copy", "avoids-rebuilds"}
 	for _, o := range slices.Concat(options, gatewayOptions, hostileClientOptions, applicationOptions, settingOptions,
 		wireOptions, namingOptions, compactionOptions, prefixOptions, ruleOptions, schemaOptions) {
 		names = append(names, o.name)

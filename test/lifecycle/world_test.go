@@ -187,6 +187,8 @@ func (w *world) open() {
 	w.startSite(a)
 	w.startSite(b)
 	w.model = newModel(a)
+	w.topics[1].unselected = w.has("waves")
+	w.topics[1].removed = w.has("waves")
 	w.read(true)
 	for _, t := range w.topics[:2] {
 		w.create(t, a)
