@@ -32,8 +32,7 @@ func (a admission) discovered(ctx context.Context, found []string) (admitted []s
 		case state.Stopped(), both.opposite != nil && both.opposite.plans.Busy(a.targetName(name)):
 		case state.Phase == topicstate.None:
 			unrecorded[name] = a.targetName(name)
-		case both.own.direction == route.Forward || both.own.Records[name].State == state:
-			// A reverse direction that has lost its state needs a failback, because the source has its old copy.
+		default:
 			admitted = append(admitted, name)
 		}
 	}

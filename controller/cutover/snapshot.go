@@ -180,7 +180,7 @@ func (d directions) handingOver(name string) bool {
 }
 
 // unfinished reports whether a topic was failed back, but the opposite direction has not received it, or has stopped it for
-// a rebuild that has ended early. The first case follows the loss of that direction's state, or the restore of an old backup.
+// a rebuild that has ended early. The first case follows the restore of an old backup.
 func (d directions) unfinished(name string) bool {
 	record := d.own.Promoted[name]
 	if record.Phase != topicstate.Mirrored || d.own.plans.Busy(name) || d.mirrorsBack(record.Target) {

@@ -100,8 +100,9 @@ func Newest(own, other State) State {
 		return own
 	case other.Generation > own.Generation:
 		return other
-	case other.Generation == own.Generation && other.Phase == Retired && own.Phase != Retired:
-		return other // each cluster was lost in turn, and the operator has then given up one of them
+	case other.Generation == own.Generation && other.Phase == Promoted && own.Phase == Retired:
+		// The retirement has missed a move to the cluster that it gives up. A failback would delete that cluster's topic.
+		return other
 	}
 	return own
 }

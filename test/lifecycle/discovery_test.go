@@ -28,7 +28,7 @@ func (w *world) placeNewTopic(s *site) bool {
 	switch {
 	case future.known:
 		return true
-	case s != a && w.moving():
+	case w.moving():
 		return false
 	case future.on[s.other].exists():
 		return future.active == a && !w.hasMoved()

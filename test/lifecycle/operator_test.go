@@ -45,7 +45,10 @@ func (s selection) forRebuild() selection {
 }
 
 func (w *world) selected(s selection) []*topic {
-	return slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t != s.topic && (!s.whole || t.route != s.topic.route) })
+	return slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool {
+		inRoute := t.known || t.phase == mirroring && t.on[t.active].exists()
+		return t != s.topic && (!s.whole || t.route != s.topic.route || !inRoute)
+	})
 }
 
 // awaitFailoverDecision waits, because no operator decides on a failover at once. The status and the dry run are
@@ -502,12 +505,18 @@ func (w *world) learnCutovers() {
 					t.stopped = true
 					t.stoppedBy = c.kind
 				}
-			case skipped(t):
+			case skipped(t), c.missesMoveOf(t):
 			case slices.Contains(c.topics, t.name):
 				w.applyCutover(t, &c)
 			}
 		}
 	}
+}
+
+// missesMoveOf reports whether a retirement has no effect on a topic. While the cluster a is unreachable, the forward
+// direction can retire a topic that has moved back to a, and warns with active_cluster_unknown. The move still counts.
+func (c *cutover) missesMoveOf(t *topic) bool {
+	return c.kind == retire && t.phase == promoted && t.route != c.route
 }
 
 // applyCutover checks a cutover that has finished for a topic, and updates the model.
