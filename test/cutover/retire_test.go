@@ -6,7 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -92,5 +94,30 @@ func TestFailbackOfTheWholeRouteLeavesRetiredTopics(t *testing.T) {
 
 		w.a.restore()
 		require.Equal(t, []string{"orders"}, m.do(cutover.Failback).Topics)
+	})
+}
+
+func TestFailbackAfterARetirementThatHasMissedAMoveDeletesNothing(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = stateInKafka
+		m := w.mirroring("orders")
+		m.moveTo("b")
+		m.succeed("promote", "--to", "a", "--yes")
+		w.a.produce("orders", 2)
+		written := w.a.Values("orders")
+
+		w.a.lose()
+		holds(t, func() bool { return true }) // the reverse direction loses its leader
+		forward := m.in(route.Forward)
+		require.Contains(t, codes(forward.do(cutover.Retire).Warnings), status.ActiveClusterUnknown)
+		w.a.restore()
+		w.a.Reconnect()
+
+		plan := forward.finish(forward.begin(accepting(cutover.Failback, status.TopicRebuilt, status.OnlyCopy, status.StrandedRecords)))
+		require.Equal(t, planstate.Failed, plan.State)
+		require.Equal(t, written, w.a.Values("orders"))
+
+		m.awaitSuccess("failback", "--yes")
+		w.b.AwaitValues("orders", written)
 	})
 }

@@ -73,6 +73,10 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		w.logf("the operator omits the %s, because no gateway can report the clients that it would split", kind)
 		return result
 	}
+	if kind == retire && w.givesUpActiveCluster() { // docs/concepts/limits.md excludes that
+		w.logf("the operator omits the retirement, because topics have moved back to a cluster that may be unreachable")
+		return result
+	}
 	if kind == rebuild {
 		s = s.forRebuild()
 	}
@@ -143,6 +147,12 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 	}
 	return result
+}
+
+// givesUpActiveCluster reports whether a retirement may not see that topics have moved back to a.
+func (w *world) givesUpActiveCluster() bool {
+	movedBack := func(t *topic) bool { return t.route == backward && t.phase != mirroring }
+	return !w.onlyFaults("outage-"+w.sites[1].name) && slices.ContainsFunc(w.topics, movedBack)
 }
 
 // exportedTopics returns the topics that a failed export may have read. A failback of the whole route can repeat an
@@ -505,18 +515,12 @@ func (w *world) learnCutovers() {
 					t.stopped = true
 					t.stoppedBy = c.kind
 				}
-			case skipped(t), c.missesMoveOf(t):
+			case skipped(t):
 			case slices.Contains(c.topics, t.name):
 				w.applyCutover(t, &c)
 			}
 		}
 	}
-}
-
-// missesMoveOf reports whether a retirement has no effect on a topic. While the cluster a is unreachable, the forward
-// direction can retire a topic that has moved back to a, and warns with active_cluster_unknown. The move still counts.
-func (c *cutover) missesMoveOf(t *topic) bool {
-	return c.kind == retire && t.phase == promoted && t.route != c.route
 }
 
 // applyCutover checks a cutover that has finished for a topic, and updates the model.
