@@ -15,7 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/state/backup"
 )
 
-// predecessors lets a new route continue the routes that were renamed or removed.
+// predecessors lets a new route continue the routes that were removed. A route that continues all topics of another one
+// has its whole state already (see coordination.RouteClient.FollowRename), except on ZooKeeper.
 type predecessors struct {
 	events        *events.Log
 	config        *atomic.Pointer[Discovery]

@@ -48,7 +48,9 @@ type RouteBackend struct {
 	Admit       func(context.Context) error   // fails if the process must not use the state; returns nil if ctx ends first
 	Monitor     func(context.Context)         // a background job of the route
 	HoldUntil   func(elected <-chan struct{}) // see coordination.RouteClient.HoldUntil
-	Lost        <-chan struct{}               // closed if the cluster that holds the state was replaced
+	// FollowRename is coordination.RouteClient.FollowRename.
+	FollowRename func(context.Context, coordination.Successor) (former string, err error)
+	Lost         <-chan struct{} // closed if the cluster that holds the state was replaced
 }
 
 // Store keeps the checkpoints and the events of a route.

@@ -44,8 +44,9 @@ type catalog struct {
 	reading  backoff.Mutex // a lock that keeps an older content from replacing a newer one
 	reread   chan struct{} // makes follow read
 
-	// supervisor.mu guards the remaining fields. A change of stored also needs reading, so either lock allows a read.
-	stored   coordination.StoredRoutes // stays valid after an error, unless the state topic is gone
+	// supervisor.mu guards the remaining fields. A change of content also needs reading, so either lock allows a read.
+	content  coordination.StoredRoutes // stays valid after an error, unless the state topic is gone
+	stored   coordination.StoredRoutes // content, with the current names of routes and clusters
 	err      error
 	inUse    bool // a known route has its state here
 	named    bool // another catalog lists this one in StoredRoutes.OtherTargets
@@ -117,7 +118,7 @@ func (r *catalogReader) read(ctx context.Context, cat *catalog) error {
 	}
 	// The routes into a cluster that is no longer allowed are read, so that the status shows that they have stopped.
 	stored, err := coordination.ReadRoutes(ctx, cat)
-	lost := hasNoTopic(err) && len(cat.stored.Routes)+len(cat.stored.Removed) > 0 // the cluster was replaced
+	lost := hasNoTopic(err) && len(cat.content.Routes)+len(cat.content.Removed) > 0 // the cluster was replaced
 	if err != nil && !allowed {
 		err = errNoTarget
 	}

@@ -26,8 +26,9 @@ type definitions struct {
 func (d *definitions) entries() map[route.ID]route.Entry {
 	all := map[route.ID]route.Entry{}
 	for i := range d.stored {
-		if d.stored[i].Direction == route.Forward || d.useOf(&d.stored[i]) != route.Stopped {
-			all[d.stored[i].ID()] = route.Entry{Spec: d.stored[i], Origin: route.OriginAPI}
+		spec := &d.stored[i]
+		if spec.Direction == route.Forward || d.useOf(spec) != route.Stopped && !d.hasLeftTheFile(spec) {
+			all[spec.ID()] = route.Entry{Spec: *spec, Origin: route.OriginAPI}
 		}
 	}
 	for _, spec := range d.file.RouteSpecs() {
@@ -84,6 +85,7 @@ func (d *definitions) merge() {
 	var misplaced []route.Spec
 	d.stored = nil
 	for _, c := range d.catalogs {
+		c.stored = d.withCurrentNames(c, c.content)
 		held := func(spec route.Spec) bool { return d.holds(c, &spec) }
 		// On any other cluster, the state topic may belong to a deployment with the same name and the opposite direction.
 		c.inUse = slices.ContainsFunc(slices.Concat(d.file.RouteSpecs(), c.stored.Routes), held)

@@ -196,7 +196,7 @@ func (p *Process) buildController(hosted *Route) (*controlplane.Controller, erro
 		Handler:     hosted.handler,
 		Source:      hosted.source,
 		Target:      hosted.target,
-		Coordinator: hosted.backend.Coordinator,
+		Coordinator: p.followingRenames(hosted),
 		Store:       hosted.backend.Store,
 		Backend:     hosted.backend.Health,
 		Differences: hosted.backend.Differences,

@@ -202,6 +202,7 @@ func (e *routeEditor) apply(c *catalog, own *coordination.StoredRoutes, change e
 	var others coordination.StoredRoutes
 	var f *config.File
 	e.supervisor.inspect(func(d *definitions) {
+		*own = d.withCurrentNames(c, *own)
 		others = d.storedElsewhere(c)
 		f = d.file
 	})

@@ -164,6 +164,8 @@ func (s *state) OpenRoute(
 		Admit:       func(ctx context.Context) error { return loc.admit(ctx, conn.node) },
 		Shared:      client.Shared(),
 		Lost:        conn.lost,
+
+		FollowRename: client.FollowRename,
 	}, nil
 }
 

@@ -81,8 +81,8 @@ func (sv *supervisor) catalogRead(ctx context.Context, cat *catalog, stored coor
 			s.retryAt = time.Time{}
 		}
 	}
-	sv.logNewRoutes(cat.stored.Routes, stored.Routes)
-	cat.stored = stored
+	sv.logNewRoutes(cat.content.Routes, stored.Routes)
+	cat.content = stored
 	cat.err = err
 	sv.defs.merge()
 	sv.reconcileLocked(ctx)

@@ -186,7 +186,10 @@ func (a Authority) AddRoute(catalog *coordination.StoredRoutes, spec route.Spec)
 	}
 	err := checkOverlap(a.file, &spec, append(a.file.RouteSpecs(), catalog.Routes...))
 	i := slices.IndexFunc(catalog.Removed, hasID(spec.ID()))
-	if i >= 0 && (catalog.Removed[i].Source != spec.Source || catalog.Removed[i].Target != spec.Target) {
+	// After a cluster was renamed, the route record still shows whether the checkpoints fit.
+	clusters := a.file.NamedClusters()
+	differs := func(old, now string) bool { return old != now && clusters[old].Known() }
+	if i >= 0 && (differs(catalog.Removed[i].Source, spec.Source) || differs(catalog.Removed[i].Target, spec.Target)) {
 		err = InvalidValue("name", spec.Name, fmt.Sprintf("holds the checkpoints of a route from %s to %s; choose another name",
 			catalog.Removed[i].Source, catalog.Removed[i].Target))
 	}

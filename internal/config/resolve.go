@@ -191,9 +191,13 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 		if spec.Direction == route.Reverse {
 			remove += " --direction reverse"
 		}
-		return NamedRoute{}, fmt.Errorf("%w: %w", route.ErrNotAllowed, InvalidValue("target", spec.Target,
-			"can be written only by a route that is stored there, but this route is stored on cluster "+spec.FoundOn+
-				"; remove it with `"+remove+"`"))
+		reason := "can be written only by a route that is stored there, but this route is stored on cluster " +
+			spec.FoundOn + "; remove it with `" + remove + "`"
+		if _, exists := f.NamedClusters()[spec.Target]; !exists {
+			reason = "is not a cluster of the file; if it was renamed to " + spec.FoundOn + ", run `" + remove +
+				"`, and add the route again with the new name, which keeps its state"
+		}
+		return NamedRoute{}, fmt.Errorf("%w: %w", route.ErrNotAllowed, InvalidValue("target", spec.Target, reason))
 	}
 	if spec.Name == route.DefaultName {
 		return NamedRoute{}, InvalidValue("name", spec.Name, "is reserved for a route of the configuration file")

@@ -38,6 +38,9 @@ type StoredRoutes struct {
 	// Uses holds the directions that read from this cluster and are not listed, by storage key. The state of such a
 	// direction is on the other cluster, and must not be needed to know that.
 	Uses map[string]route.Use `json:"uses,omitempty"`
+	// Renamed maps the former names of routes into this cluster to their current names. The catalog of a route's source may
+	// be unreachable during a rename, so its entries are read through WithNames.
+	Renamed map[string]string `json:"renamed,omitempty"`
 }
 
 // Has reports whether a direction is stored and has not been removed.

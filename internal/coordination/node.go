@@ -74,6 +74,8 @@ func DefaultNodeConfig() NodeConfig {
 
 // Node is one process's membership in a deployment. It is safe for concurrent use.
 type Node struct {
+	campaigns sync.Map // the keys are the names of the routes for which RouteClient.Campaign is running
+
 	cfg     NodeConfig
 	state   kv.Store
 	group   Group

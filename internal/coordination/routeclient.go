@@ -57,7 +57,7 @@ var _ Coordinator = (*RouteClient)(nil)
 // Route starts to follow the route with the given name. The name must not contain "/" or "#". The caller must call
 // RouteClient.Close.
 func (n *Node) Route(name string) *RouteClient {
-	prefix := "routes/" + name + "/"
+	prefix := routePrefix(name)
 	stopped := make(chan struct{})
 	r := &RouteClient{
 		node:    n,
@@ -72,6 +72,8 @@ func (n *Node) Route(name string) *RouteClient {
 	r.running.Go(func() { r.follow(stopped) })
 	return r
 }
+
+func routePrefix(name string) string { return "routes/" + name + "/" }
 
 // Close stops following the route. Call it after the data path has stopped. It may be called more than once.
 func (r *RouteClient) Close() {
@@ -213,6 +215,8 @@ func (r *RouteClient) Workers(context.Context) (map[string]Endpoint, error) {
 // another node only when this node is closed.
 func (r *RouteClient) Campaign(ctx context.Context, lead func(context.Context, Cluster) error) error {
 	r.node.Join()
+	r.node.campaigns.Store(r.name, true)
+	defer r.node.campaigns.Delete(r.name)
 	for ctx.Err() == nil {
 		status, changed := r.node.snapshot()
 		if status.refused != nil {

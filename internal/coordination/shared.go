@@ -31,9 +31,7 @@ func (s shared) Inspect(ctx context.Context, name string) (ownership.Activity, e
 	if err != nil {
 		return activity, err
 	}
-	other := s.node.Route(name)
-	defer other.Close()
-	now, err := other.sync(ctx)
+	now, err := s.node.stateOf(ctx, name)
 	if err != nil {
 		return activity, err
 	}

@@ -186,7 +186,7 @@ func (t *Table) conflict(topic, target, owner string) error {
 // promoted returns the error for a topic whose target topic is in use by applications.
 func (t *Table) promoted(topic, owner string) error {
 	return status.RouteConflict.Haltf("route %s has promoted topic %s, so applications write to its target topic; "+
-		"the topic can change its route only after route %[1]s has moved it back; run %[3]s, which deletes nothing",
+		"run %[3]s, which deletes nothing; only route %[1]s can move the topic back, so restore that route if it is gone",
 		nameOf(owner), topic, route.RemoveTopicCommand(nameOf(t.Route), topic))
 }
 

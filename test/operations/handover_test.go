@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -135,5 +136,73 @@ func TestCutoverIsRefusedIfItsDirectionWouldNotStart(t *testing.T) {
 			require.Contains(t, result.Stdout+result.Stderr, r.cause)
 		}
 		require.Nil(t, d.a.TopicInfo(stateTopic), "nothing was changed")
+	})
+}
+
+func TestKnownGapIsListedOnlyByTheRouteThatHasItsTopic(t *testing.T) {
+	simulate(t, func(t *testing.T, d *deployment) {
+		d.a.create("orders", "audit")
+		d.startRoutes("{name: all, source: a, target: b, topics: {include: ['.*']}}")
+		d.run("wait")
+		d.b.write("orders")
+		d.a.write("orders")
+		d.awaitCondition(status.KnownGaps, "--route all")
+
+		d.run("topics remove --yes orders", "routes add wave --source a --target b --topics orders")
+		d.awaitCondition(status.KnownGaps, "--route wave")
+		require.NotContains(t, d.run("status --route all"), string(status.KnownGaps))
+		require.NotContains(t, d.run("gaps list --route all"), "orders")
+	})
+}
+
+func TestRunTimeRoutesOutlastARenameOfTheirClusters(t *testing.T) {
+	simulate(t, func(t *testing.T, d *deployment) {
+		d.a.create("orders", "audit", "clicks")
+		d.a.write("orders", "audit", "clicks")
+		d.startRoutes(routeOf("ab", "orders"))
+		d.run("routes add wave --source a --target b --topics audit --like ab",
+			"routes add plain --source a --target b --topics clicks", "wait",
+			"promote --reverse --to b --route wave --yes", "promote --to b --route plain --yes")
+		d.stop()
+
+		d.startWith(d.config(fmt.Sprintf("clusters: {x: {bootstrap: [%q]}, y: {bootstrap: [%q]}}\n"+
+			"routes: [{name: xy, source: x, target: y, topics: {include: [orders]}}]", d.a.address, d.b.address)))
+		d.b.write("audit")
+		d.a.awaitCount("audit", 8)
+		require.Contains(t, d.refused("status --route plain"), "causeway routes remove plain")
+		d.run("routes remove --yes plain", "routes add plain --source x --target y --topics clicks")
+		d.run("cutovers undo --route plain --yes", "promote --reverse --to x --route wave --yes")
+		d.a.write("orders", "audit", "clicks")
+		d.run("wait")
+		d.requireEqual("orders,audit,clicks")
+		d.awaitExit(exitOK, "status")
+	})
+}
+
+// The processes get the new name one after another, so the topic runs under both names for a while.
+func TestRollingRestartRenamesARouteThatMirrorsBack(t *testing.T) {
+	simulate(t, func(t *testing.T, d *deployment) {
+		file := func(name string) string {
+			return "{name: " + name + ", source: a, target: b, topics: {include: ['.*']}}"
+		}
+		d.a.create("orders", "audit")
+		processes := []*process{d.startRoutes(file("old")), d.startRoutes(file("old"))}
+		d.a.write("orders", "audit")
+		d.run("wait")
+		d.awaitExit(exitOK, "promote --reverse --to b --topics orders --yes")
+
+		for _, name := range []string{"new", "old"} {
+			for i := range processes {
+				processes[i].stop()
+				processes[i] = d.startRoutes(file(name))
+				d.a.write("audit")
+				d.b.write("orders")
+			}
+			d.awaitExit(exitOK, "wait --route "+name)
+			d.awaitExit(exitOK, "status")
+			d.a.awaitCount("orders", d.b.count("orders"))
+			d.requireEqual("orders,audit")
+		}
+		d.run("promote --reverse --to a --yes")
 	})
 }

@@ -178,9 +178,15 @@ func TestPromotionOutlastsARename(t *testing.T) {
 		d.stop()
 		d.a.write("orders", "clicks")
 		d.startRoutes("{name: new" + settings)
-		d.awaitCondition(status.RouteConflict)
+		d.awaitCondition(status.Promoted)
 		d.run("wait --topic clicks")
 		d.refused("restore --route new " + d.backup) // the backup has the old name
+
+		// A route that selects only the promoted topic is no rename.
+		d.stop()
+		d.startRoutes(routeOf("ab", "orders") + ", {name: rest, source: a, target: b, topics: {include: [clicks]}}")
+		d.awaitCondition(status.RouteConflict, "--route ab")
+		d.run("topics remove --yes orders --route ab") // the command that the condition names
 		require.Equal(t, 4, d.b.count("orders"))
 	})
 }
