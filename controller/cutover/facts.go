@@ -70,6 +70,18 @@ func gapConditions(current *leader, own *snapshot, assigned []string) []status.C
 	})
 }
 
+// notInOtherRoutes implements gaps.Deps.NotInOtherRoutes.
+func notInOtherRoutes(env *environment, topics []string) []string {
+	writers := env.Topology.Others().Writers
+	if len(writers) == 0 {
+		return topics
+	}
+	own := env.own.snapshot()
+	return slices.DeleteFunc(topics, func(name string) bool {
+		return own.removed(name) && writers[env.TargetName(name)].Name != ""
+	})
+}
+
 // outcomeOf returns what has become of a promoted topic, as a condition of the route.
 func outcomeOf(promotion *Promotion, both directions, of route.Route) status.Condition {
 	name := promotion.Topic

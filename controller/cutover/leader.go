@@ -92,16 +92,17 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		MirroredBack: func(target string) bool { return env.directions().mirrorsBack(target) },
 	}
 	env.watcher = gaps.NewWatcher(gaps.Deps{
-		Route:           deps.Route,
-		Events:          deps.Events,
-		Observer:        env.observer,
-		Finder:          env.finder,
-		Selection:       deps.Selection,
-		TargetName:      deps.TargetName,
-		EqualKeys:       deps.Keys.Equal,
-		Busy:            func(topic string) bool { return created.plans.List().Busy(topic) },
-		HandedOver:      func(record *topicstate.Promotion) bool { return env.directions().handedOver(record) },
-		ListedByRebuild: env.scanner.HasListed,
+		Route:            deps.Route,
+		Events:           deps.Events,
+		Observer:         env.observer,
+		Finder:           env.finder,
+		Selection:        deps.Selection,
+		TargetName:       deps.TargetName,
+		EqualKeys:        deps.Keys.Equal,
+		Busy:             func(topic string) bool { return created.plans.List().Busy(topic) },
+		HandedOver:       func(record *topicstate.Promotion) bool { return env.directions().handedOver(record) },
+		ListedByRebuild:  env.scanner.HasListed,
+		NotInOtherRoutes: func(topics []string) []string { return notInOtherRoutes(env, topics) },
 	})
 
 	env.consumers = newConsumerWatcher(env, deps.SyncsGroup)

@@ -50,7 +50,7 @@ func (s *Service) Gaps(ctx context.Context) (all []Gap, err error) {
 	for _, name := range state.Unsettled() {
 		gaps[name] = offsets.WithGaps(gaps[name], state.Promoted[name].UnknownTails()...)
 	}
-	for _, topic := range slices.Sorted(maps.Keys(gaps)) {
+	for _, topic := range watcher.deps.NotInOtherRoutes(slices.Sorted(maps.Keys(gaps))) {
 		for _, gap := range gaps[topic] {
 			named := Gap{Gap: gap, Topic: topic, Cluster: watcher.deps.Route.Source, ClusterTopic: topic, Code: CodeOf(&gap)}
 			if gap.OnTarget {

@@ -38,6 +38,8 @@ type Deps struct {
 	Busy func(topic string) bool
 	// HandedOver reports whether the opposite direction has the gaps of a topic. The record may be nil.
 	HandedOver func(*topicstate.Promotion) bool
+	// NotInOtherRoutes omits the topics that another route has taken over together with their gaps.
+	NotInOtherRoutes func(topics []string) []string
 	// ListedByRebuild reports whether the latest dry run of a rebuild has listed all offsets of a range.
 	ListedByRebuild func(*Gap) bool
 }
