@@ -91,6 +91,7 @@ func TestShutdownDuringAStartIsNotLogged(t *testing.T) {
 func TestMissingSourceTopicHaltsOnlyItself(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
+	c.starter.reporter.on.Deleted = mirror.Halt
 	topic, part := assignOne(t, c, nil)
 	now := time.Now()
 	c.starter.reporter.markSourceMissing(topic.parts, kerr.UnknownTopicOrPartition, now)
@@ -112,7 +113,6 @@ func TestMissingSourceTopicHaltsOnlyItself(t *testing.T) {
 func TestMissingSourceTopicStopsByPolicy(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
-	c.starter.reporter.on.Deleted = mirror.Stop
 	topic, part := assignOne(t, c, nil)
 	part.missingSince = time.Now().Add(-c.cfg.Timers.MissingTopicAfter)
 	for range 2 {

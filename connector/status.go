@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/producer"
 )
@@ -361,6 +362,10 @@ func (r *Status) addFetchError(report *status.Partition, failure *fetcher.RetryS
 	if slices.Contains([]string{"INCONSISTENT_TOPIC_ID", "UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION"}, failure.Code) {
 		report.LagRecords = -1 // the known end offset may belong to a deleted topic
 		report.LagBytes = -1
+		// A deletion is no failure. The fetcher or the leader confirms it within this time.
+		if r.cfg.On.Deleted == mirror.Stop && time.Since(failure.Since) < r.cfg.Timers.MissingTopicAfter+r.cfg.Timers.FailingAfter {
+			return
+		}
 	}
 	if !r.lasting(failure.Since) {
 		return

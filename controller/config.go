@@ -71,6 +71,8 @@ type Discovery struct {
 	NeedTarget bool
 	// Expand mirrors the partitions that are added to a source topic.
 	Expand bool
+	// DropDeleted takes a topic that the source has deleted out of the assignment. Without Deps.Records, the topic stays.
+	DropDeleted bool
 	// Fingerprints describes the configuration of this process. It is nil if only the workers know how topics are copied.
 	Fingerprints route.Fingerprints
 	// TopicFingerprint returns the fingerprint of a topic, also if Fingerprints does not list the topic. It may be nil.

@@ -55,6 +55,8 @@ type Records interface {
 	Discovered(ctx context.Context, found []string) (admitted []string, err error)
 	Adding(ctx context.Context, topic string) error
 	Added(ctx context.Context)
+	Delete(ctx context.Context, manual map[string]bool) (deleted []string, err error)
+	Deleted(ctx context.Context) (map[string]route.DeletedTopic, error)
 	Resuming() map[string]bool
 	RetiredByOpposite(topics []string) []string
 }
@@ -66,8 +68,12 @@ func (noRecords) Activity(context.Context) (route.Activity, error)              
 func (noRecords) Discovered(_ context.Context, found []string) ([]string, error) { return found, nil }
 func (noRecords) Adding(context.Context, string) error                           { return nil }
 func (noRecords) Added(context.Context)                                          {}
-func (noRecords) Resuming() map[string]bool                                      { return nil }
-func (noRecords) RetiredByOpposite([]string) []string                            { return nil }
+func (noRecords) Delete(context.Context, map[string]bool) ([]string, error)      { return nil, nil }
+func (noRecords) Deleted(context.Context) (none map[string]route.DeletedTopic, _ error) {
+	return none, nil
+}
+func (noRecords) Resuming() map[string]bool           { return nil }
+func (noRecords) RetiredByOpposite([]string) []string { return nil }
 
 // Checkpoints reads the stored checkpoints, and reads and writes the route's metadata in the same store. offsets.Store
 // implements it.

@@ -37,6 +37,7 @@ type Discoverer struct {
 	config        *atomic.Pointer[Discovery]
 	source        Kafka
 	target        Kafka
+	checkpoints   Checkpoints
 	promoted      promotedLookup
 	records       Records
 
@@ -52,6 +53,8 @@ type Discoverer struct {
 
 	wake    chan struct{} // starts the next discovery early
 	running backoff.Mutex // allows one discovery at a time, so that an older topic list never replaces a newer list
+	// emptySince is the time since which the source has listed no topic at all, or zero. running guards it.
+	emptySince time.Time
 }
 
 func (d *Discoverer) enabled() bool { return d.source != nil && d.config.Load().Interval > 0 }
@@ -88,7 +91,12 @@ func (d *Discoverer) Refresh(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list the source's topics: %w", err)
 	}
-	d.selection.check(ctx, source, &discoveryReport{})
+	report := &discoveryReport{}
+	if d.followsDeletions(d.config.Load()) { // a deleted topic stays assigned, but is no mistake of the configuration
+		missing, _ := d.missingTopics(ctx, source)
+		report.leaving = namesOf(missing)
+	}
+	d.selection.check(ctx, source, report)
 	return nil
 }
 
@@ -181,13 +189,22 @@ func (d *Discoverer) followSource(ctx context.Context, cfg *Discovery) error {
 		}
 	}
 
+	leaving, dropErr := d.dropDeleted(ctx, cfg, source)
+	deleted, err := d.records.Deleted(ctx)
+	if err != nil {
+		return err
+	}
+
 	state := d.cluster.State()
-	report := d.newReport(ctx, cfg, state, source)
+	report := d.newReport(ctx, cfg, state, source, leaving)
+	report.deleted = deleted
 	var found []coordination.Topic
-	var errs []error
+	errs := []error{dropErr}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		if topic, ok := state.Topics[name]; ok {
-			errs = append(errs, d.expand(ctx, topic, source[name]))
+			errs = append(errs, d.expand(ctx, topic, source[name]), d.recordReturned(ctx, report, topic))
+		} else if deleted[name].Manual && cfg.resumesManual(state, name) {
+			found = append(found, coordination.Topic{Name: name, Partitions: source[name], Origin: coordination.OriginManual})
 		} else if reason := cfg.skipReason(state, name, target, report.sources[name]); reason != "" {
 			report.excluded[name] = reason
 		} else {
@@ -201,6 +218,7 @@ func (d *Discoverer) followSource(ctx context.Context, cfg *Discovery) error {
 	resuming := d.records.Resuming()
 	maps.DeleteFunc(report.excluded, func(name, _ string) bool { return resuming[name] && state.Excluded[name] })
 	errs = append(errs, d.addFound(ctx, state, found, report))
+	report.recreated = d.recreatedAfterRemoval(ctx, cfg, report)
 
 	d.selection.check(ctx, source, report)
 	// Add the topics that are configured by name but that the source cluster does not list.
@@ -242,6 +260,9 @@ func (d *Discoverer) addFound(
 		}
 		return nil
 	}
+	if err := d.recordReturned(ctx, report, found...); err != nil {
+		return err
+	}
 	defer d.records.Added(ctx)
 	return d.assigner.adopt(ctx, found)
 }
@@ -271,10 +292,10 @@ func listTopics(ctx context.Context, cluster Kafka) (map[string]int32, error) {
 	return cluster.Counts(ctx)
 }
 
-// newReport creates the report for one run of discovery. It warns once about each deleted source topic. It also warns
-// once about each target topic that has several source topics.
+// newReport creates the report for one run of discovery. It warns once about each deleted source topic that is not
+// leaving. It also warns once about each target topic that has several source topics.
 func (d *Discoverer) newReport(
-	ctx context.Context, cfg *Discovery, state *coordination.State, source map[string]int32,
+	ctx context.Context, cfg *Discovery, state *coordination.State, source map[string]int32, leaving map[string]bool,
 ) *discoveryReport {
 	before := d.selection.report.Load()
 	report := &discoveryReport{
@@ -282,6 +303,7 @@ func (d *Discoverer) newReport(
 		missing:  map[string]bool{},
 		sources:  map[string][]string{},
 		listed:   source,
+		leaving:  leaving,
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(source)) {
@@ -300,14 +322,12 @@ func (d *Discoverer) newReport(
 		}
 	}
 
-	// A topic that the source does not list stays mirrored, because an unhealthy cluster may omit topics from its
-	// metadata. The worker handles a deleted topic according to the setting route.on.deleted.
 	for name := range state.Topics {
 		if _, listed := source[name]; listed {
 			continue
 		}
 		report.missing[name] = true
-		if before.missing[name] {
+		if before.missing[name] || leaving[name] {
 			continue
 		}
 		// The topic is missing from the list because of an ACL, so do not treat it as deleted. Selection.check reports

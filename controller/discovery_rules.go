@@ -53,6 +53,11 @@ func (d *Discovery) skipReason(s *coordination.State, name string, target map[st
 	return ""
 }
 
+// resumesManual reports whether a topic that an operator had added may be added again, now that the source has recreated it.
+func (d *Discovery) resumesManual(s *coordination.State, name string) bool {
+	return !s.Excluded[name] && !s.Unreadable[name] && d.stopReason(name, coordination.OriginManual) == "" && len(d.outdated(s)) == 0
+}
+
 // stopReason returns why a mirrored topic must be stopped, or "". origin records how the topic was added. An exclude
 // pattern stops any topic that it matches. A topic may also stop matching the include patterns. It is then stopped only
 // if discovery added it. A topic of unknown origin keeps running, because an operator may have added it.

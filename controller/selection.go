@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -40,6 +41,10 @@ type discoveryReport struct {
 	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
 	promoted map[string]bool
 	listed   map[string]int32 // the partition counts of all source topics
+
+	leaving   map[string]bool               // see Discoverer.dropDeleted
+	deleted   map[string]route.DeletedTopic // see Records
+	recreated []status.Condition            // see Discoverer.recreatedAfterRemoval
 
 	partial bool // see route.Activity
 }
@@ -73,6 +78,11 @@ func (s *Selection) Problems() []selection.Problem { return s.problems.Problems(
 // Observation returns the result of the latest discovery. Call it before Term.State.
 func (s *Selection) Observation(now time.Time) status.Observation {
 	o := status.Observation{Conditions: append(s.problems.Conditions(), s.agreement.conditions(s.Excluded())...)}
+	for _, condition := range s.report.Load().recreated {
+		if s.cluster.State().Excluded[condition.Subjects[0]] {
+			o.Conditions = append(o.Conditions, condition)
+		}
+	}
 	if failure := s.failure.Load(); failure != nil {
 		o.Conditions = append(o.Conditions, *failure)
 	}
@@ -123,8 +133,11 @@ func (s *Selection) check(ctx context.Context, source map[string]int32, found *d
 		lists = selection.Lists{}
 	}
 	lists.Added = selection.Entries(mirroredKey, state.TopicNames()...)
-	// A promoted or retired topic counts as mirrored, even after it has been deleted on the source.
+	// A promoted or retired topic counts as mirrored, even after it has been deleted on the source. The configuration may
+	// also still name a deleted topic.
 	known := slices.AppendSeq(slices.Clone(names), maps.Keys(found.promoted))
+	known = slices.AppendSeq(known, maps.Keys(found.leaving))
+	known = slices.AppendSeq(known, maps.Keys(found.deleted))
 	slices.Sort(known)
 	problems := lists.Check(selection.Source{
 		Topics:     slices.Compact(known),

@@ -221,6 +221,7 @@ func (t *Term) buildJobs(ctrl *Controller) {
 		config:        &ctrl.discovery,
 		source:        deps.Source,
 		target:        deps.Target,
+		checkpoints:   deps.Checkpoints,
 		promoted:      deps.Promoted,
 		records:       cmp.Or[Records](deps.Records, noRecords{}),
 		writer:        t.writer,

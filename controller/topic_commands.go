@@ -127,8 +127,14 @@ func (c *TopicCommands) checkStateAllows(ctx context.Context, name string) error
 	if err := c.guard.checkLineage(ctx); err != nil && c.startAtTarget {
 		return err
 	}
-	if err := c.guard.rejectPromoted(ctx, name); err != nil {
+	deleted, err := c.records.Deleted(ctx)
+	if err != nil {
 		return err
+	}
+	if !deleted[name].OnTarget { // the applications may now use the copy of a topic that they have deleted there
+		if err = c.guard.rejectPromoted(ctx, name); err != nil {
+			return err
+		}
 	}
 
 	collisions, err := c.owners.collisions(ctx, c.cluster.State(), []string{name})
@@ -198,8 +204,15 @@ func (c *TopicCommands) Expand(ctx context.Context, name string, partitions int3
 
 // Delete stops mirroring a topic. Its checkpoints stay stored, so the topic resumes from them if it is added again. If
 // discovery is enabled, Delete also excludes the name from discovery, even if the topic is not mirrored. It returns
-// *route.NotFoundError if the topic is not mirrored.
+// *route.NotFoundError if the topic is not mirrored, unless it has left the route because the source has deleted it.
 func (c *TopicCommands) Delete(ctx context.Context, name string) error {
+	if _, assigned := c.cluster.State().Topics[name]; !assigned {
+		deleted, _ := c.records.Deleted(ctx) // after an error, the topic is not found
+		if _, wasDeleted := deleted[name]; wasDeleted {
+			return c.cluster.Exclude(ctx, true, name)
+		}
+	}
+
 	// Another tool may have created an ideal state with an invalid topic name.
 	discoverable := coordination.ValidateTopic(name, 0) == nil
 	if discoverable && c.config.Load().usesPatterns() && !c.cluster.State().Excluded[name] {

@@ -14,7 +14,7 @@ import (
 // being retried.
 func TestDeletedTopicStaysHaltedDuringRetries(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), Plan{})
+	r := newRig(t, firstAt(0), Plan{On: &Policies{Deleted: Halt}})
 	r.confirmFirst()
 	ends := route.LogOffsets{Start: 0, LastStable: 2, End: 2}
 	require.Equal(t, status.StateMirroring, shown(r.lane).State)
@@ -63,7 +63,21 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeOtherTopic})
 	r.lane.retryOnTimer() // it can come before the connector asks
 	require.Equal(t, Recreated, r.lane.PendingEpochBump().Cause, "the topic was recreated")
-	require.Equal(t, status.StateHalted, shown(r.lane).State)
+	require.Equal(t, status.StateStopped, shown(r.lane).State)
+	require.Zero(t, r.countEvents(events.PartitionHalted))
+}
+
+// A topic can be deleted and created again before the leader notices, so the lane reports what it has not fetched.
+func TestUncopiedEndOfARecreatedTopicIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), Plan{})
+	r.confirmFirst()
+	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 7, End: 7})
+	_, generation, _ := r.lane.Want()
+	for range 2 {
+		r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeOtherTopic})
+	}
+	require.Equal(t, 1, r.countEvents(events.TopicDeleted))
 }
 
 // A partition that was halted by a source error must stay halted when the target acknowledges records that were fetched

@@ -169,19 +169,26 @@ func (l *Lane) Fail(generation uint32, failure *route.PartitionError) {
 	if failure.Code == route.CodeTopicRecreated {
 		l.pos.requestBump(EpochBump{Cause: RecreatedWithoutID, Reason: failure.Error()})
 	}
-	topicGone := failure.Code == codeNoTopic || failure.Code == codeOtherTopic || failure.Code == route.CodeTopicRecreated
-	if failure.Class == route.SourceChanged && topicGone {
+	deleted := failure.Class == route.SourceChanged && failure.Code == codeNoTopic
+	recreated := failure.Class == route.SourceChanged && (failure.Code == codeOtherTopic || failure.Code == route.CodeTopicRecreated)
+	if deleted || recreated {
+		l.report.uncopiedAtDeletion(l.pos.checkpoint.SourceTopicID, span{l.in.position, l.in.reportedEnd()})
 		l.in.forgetOffsets() // they belong to the deleted topic
 	}
-	if failure.Class == route.SourceChanged && failure.Code == codeNoTopic {
+	if deleted {
 		l.report.topicDeleted(l.plan.On.Deleted, failure)
-		if l.plan.On.Deleted == Stop {
-			l.in.fail(failure)
-			return
-		}
 	}
-	l.report.end(condDeleted)
-	l.haltFetchingLocked(code, failure)
+
+	switch {
+	case deleted && l.plan.On.Deleted == Stop:
+		l.in.fail(failure)
+	case recreated && l.plan.On.Deleted == Stop && l.plan.On.Recreated != Halt: // the connector starts the new topic
+		l.report.begin(condDeleted)
+		l.in.fail(failure)
+	default:
+		l.report.end(condDeleted)
+		l.haltFetchingLocked(code, failure)
+	}
 }
 
 // haltFetchingLocked stops fetching until the next retry, and reports the halt.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -117,6 +118,17 @@ func (r *reporter) topicDeleted(policy Policy, f *route.PartitionError) {
 	} else if !r.has(condHalted) {
 		r.log.Emit(events.Of(r.source, events.TopicDeleted, events.Error, ReasonDeleted).Because(f.Error()))
 	}
+}
+
+// uncopiedAtDeletion adds the known gap and emits the event for the offsets of a deleted topic that were not fetched. The
+// topic may have grown since the lane last saw its end offset.
+func (r *reporter) uncopiedAtDeletion(topic route.TopicID, uncopied span) {
+	if uncopied.from < 0 || uncopied.from >= uncopied.to {
+		return
+	}
+	r.log.AddGap(r.source, offsets.Gap{Kind: offsets.GapTruncated, TopicID: topic, From: uncopied.from, To: uncopied.to})
+	message := "the source topic was deleted before " + human.Plural(int64(uncopied.to-uncopied.from), "offset") + " could be copied"
+	r.log.Emit(events.Of(r.source, events.TopicDeleted, events.Warning, message).Range(uncopied.from, uncopied.to-1))
 }
 
 // diverged emits the source_diverged event for an offset, unless the partition is already halted.

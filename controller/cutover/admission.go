@@ -17,6 +17,7 @@ type admission struct {
 	opposite   func() (other direction, exists bool)
 	directions func() directions
 	targetName func(topic string) string
+	deletions  *deletions
 }
 
 // discovered implements Manager.Discovered.
@@ -25,6 +26,7 @@ func (a admission) discovered(ctx context.Context, found []string) (admitted []s
 	if both.stateMayBeLost() {
 		return nil, nil
 	}
+	a.deletions.findUsedCopies(ctx)
 
 	unrecorded := map[string]string{} // the target topics
 	for _, name := range found {
@@ -61,6 +63,10 @@ func (a admission) withoutRecord(ctx context.Context, both directions, targets m
 // record stores that the direction mirrors topics. The opposite direction gets its copy of a new state first, so that it
 // never discovers the copies of these topics.
 func (a admission) record(ctx context.Context, topics []string) error {
+	if err := a.deletions.prepareReturn(ctx, topics); err != nil {
+		return err
+	}
+
 	both := a.directions()
 	own := map[string]topicstate.Transition{}
 	copies := map[string]topicstate.Transition{}

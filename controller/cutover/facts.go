@@ -21,7 +21,7 @@ func facts(current *leader, assigned []string) (promoted []status.Expected, cond
 	}
 	conditions = slices.Concat(conditions, gapConditions(current, own, assigned), env.inspector.Conditions())
 	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.Table), rebuildConditions(both, assigned))
-	conditions = slices.Concat(conditions, env.consumers.conditions(own), companionProblems(both))
+	conditions = slices.Concat(conditions, env.consumers.conditions(own), companionProblems(both), current.deletions.conditions())
 
 	if forward := env.forward(); forward != nil { // the reverse direction may be the only one that is listed
 		conditions = append(conditions, forward.newTopics().conditions()...)

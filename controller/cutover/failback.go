@@ -393,6 +393,12 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 	for name, topic := range try.topics() {
 		targets[name] = topic.Target
 	}
+	// An operator may add the copy of a deleted topic to the opposite direction, which must not take it for a loop.
+	for name := range both.deletedOn(topicstate.Source) {
+		if target := both.own.targetName(name); target != "" && env.Selection.CopyOnlyByConfig(name) == "" {
+			targets[name] = target
+		}
+	}
 	if err = env.Lineage.DeleteHops(ctx, targets); err != nil {
 		return err
 	}

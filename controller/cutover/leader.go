@@ -33,6 +33,7 @@ type leader struct {
 	plans     *plan.Store[planData]
 	engine    *plan.Engine[planData]
 	admission admission
+	deletions *deletions
 
 	done      <-chan struct{}
 	loaded    chan struct{} // closed when the stored state has been read
@@ -162,7 +163,23 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 			directions: env.directions,
 		},
 	}
-	created.admission = admission{own: env.own, opposite: env.opposite, directions: env.directions, targetName: deps.TargetName}
+	created.deletions = &deletions{
+		route:      deps.Route,
+		events:     deps.Events,
+		observer:   env.observer,
+		gaps:       env.gaps,
+		own:        env.own,
+		opposite:   env.opposite,
+		directions: env.directions,
+		targetName: deps.TargetName,
+	}
+	created.admission = admission{
+		own:        env.own,
+		opposite:   env.opposite,
+		directions: env.directions,
+		targetName: deps.TargetName,
+		deletions:  created.deletions,
+	}
 	return created
 }
 

@@ -224,6 +224,9 @@ func (m *Manager) TopicHistory(ctx context.Context, name string) (TopicHistory, 
 		return TopicHistory{}, err
 	}
 	own := current.env.own.snapshot()
+	if current.deletions.claims(name) { // the generation is the one that the addition of the topic stores
+		return TopicHistory{Known: true, Direction: own.direction, Generation: current.env.directions().stateOf(name).Generation + 1}, nil
+	}
 	if found, recorded := historyOf(own, name); recorded || own.direction == route.Reverse {
 		return found, nil
 	}
@@ -449,6 +452,33 @@ func (m *Manager) Adding(ctx context.Context, topic string) error {
 		}
 	}
 	return current.admission.record(ctx, []string{topic})
+}
+
+// Delete stores that the source has deleted topics, and returns those that may leave the assignment now. The others wait for a
+// running plan, or until the workers have written the records that they hold. manual tells whether an operator had added a topic.
+func (m *Manager) Delete(ctx context.Context, manual map[string]bool) ([]string, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return current.deletions.record(ctx, manual)
+}
+
+// Deleted returns the topics that were deleted on their active cluster, by their names on the source.
+func (m *Manager) Deleted(ctx context.Context) (map[string]route.DeletedTopic, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return nil, err
+	}
+	both := current.env.directions()
+	all := map[string]route.DeletedTopic{}
+	for name, deletion := range both.deletedOn(topicstate.Source) {
+		all[name] = route.DeletedTopic{Manual: deletion.Manual}
+	}
+	for name := range both.deletedOn(topicstate.Target) {
+		all[name] = route.DeletedTopic{OnTarget: true}
+	}
+	return all, nil
 }
 
 // Added lists the direction in the status of the route, after it has got new topics. The leader repeats that after an error.

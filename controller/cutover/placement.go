@@ -15,6 +15,8 @@ import (
 // combines the placements of both directions.
 type Placement struct {
 	Topics []PlacedTopic `json:"topics"` // sorted
+	// Deleted lists the topics that were deleted on their active cluster, sorted.
+	Deleted []string `json:"deleted,omitempty"`
 	// DiscoveryError is why a requested discovery has failed. Topics may then lack a new topic.
 	DiscoveryError string `json:"discovery_error,omitempty"`
 }
@@ -73,7 +75,7 @@ func historyOf(of *snapshot, name string) (found TopicHistory, recorded bool) {
 	}
 
 	found = TopicHistory{Known: true, Direction: of.direction, Generation: record.Generation}
-	if record.Is(topicstate.Target, topicstate.Mirrored) {
+	if record.Is(topicstate.Target, topicstate.Mirrored) || record.Is(topicstate.Target, topicstate.Deleted) {
 		found.Direction = route.ID{Direction: of.direction}.Opposite().Direction
 	}
 	return found, true
@@ -115,6 +117,11 @@ func placementOf(now *snapshot, lost map[string]observe.Topic, own route.Directi
 		placed := topics[name]
 		placed.Latest = latestPlan(plans, &placed, own)
 		placement.Topics = append(placement.Topics, placed)
+	}
+	for _, name := range slices.Sorted(maps.Keys(now.Records)) {
+		if now.Records[name].Phase == topicstate.Deleted {
+			placement.Deleted = append(placement.Deleted, name)
+		}
 	}
 	return placement
 }

@@ -49,8 +49,8 @@ type Deps struct {
 	// Topics lists the mirrored topics that have a standby, sorted by source topic, and reports whether the list is
 	// complete. It does no I/O.
 	Topics func() (topics []metasync.Topic, known bool)
-	// TopicsGrew is called when the source has more partitions than Topics lists. It must not block, and it may be nil.
-	TopicsGrew func()
+	// TopicsChanged is called when the source has other partitions than Topics lists. It must not block, and it may be nil.
+	TopicsChanged func()
 	// AfterFailover returns the ACLs and the configs that a failover of the topics would apply. It may be nil.
 	AfterFailover func(ctx context.Context, topics []metasync.Topic) (metasync.Forecast, error)
 	// SyncACLs runs a round of ACL sync if that is possible now, and reports whether it has succeeded. It may be nil.
@@ -73,7 +73,7 @@ type Job struct {
 	latest                       status.Observation
 	topics                       []metasync.Topic // those of latest
 	sourceOffline, targetOffline []status.Condition
-	unmirrored                   int      // the number of source partitions that Topics lacked at the latest check
+	differing                    int      // the number of partitions that only Topics or only the source had at the latest check
 	sourceAddresses              []string // see facts
 }
 
@@ -267,7 +267,7 @@ func (j *Job) checkLeaders(ctx context.Context) {
 			defer j.mu.Unlock()
 			*result = offline(topics, name, m, code)
 			if c == j.deps.Source {
-				j.reportGrowthLocked(topics, m)
+				j.reportChangeLocked(topics, m)
 			}
 		}
 	}
@@ -277,14 +277,15 @@ func (j *Job) checkLeaders(ctx context.Context) {
 	check(j.deps.Target, targetName, status.TargetPartitionOffline, &j.targetOffline)
 }
 
-// reportGrowthLocked reports only a change, because a route may be configured not to mirror added partitions.
-func (j *Job) reportGrowthLocked(topics []metasync.Topic, source *wire.Metadata) {
-	unmirrored := 0
+// reportChangeLocked reports only a new difference, because a route may be configured not to follow its source.
+func (j *Job) reportChangeLocked(topics []metasync.Topic, source *wire.Metadata) {
+	differing := 0
 	for _, t := range topics {
-		unmirrored += max(0, len(source.Topics[t.Source].Partitions)-int(t.Partitions))
+		added := len(source.Topics[t.Source].Partitions) - int(t.Partitions)
+		differing += max(added, -added)
 	}
-	if unmirrored > 0 && unmirrored != j.unmirrored && j.deps.TopicsGrew != nil {
-		j.deps.TopicsGrew()
+	if differing > 0 && differing != j.differing && j.deps.TopicsChanged != nil {
+		j.deps.TopicsChanged()
 	}
-	j.unmirrored = unmirrored
+	j.differing = differing
 }

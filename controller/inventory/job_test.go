@@ -157,7 +157,7 @@ func TestAddedPartitionsAreReportedOnce(t *testing.T) {
 	t.Parallel()
 	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
 	j, calls := newJob(t, fake.ListenAddrs(), fake.ListenAddrs(), "orders"), 0
-	j.deps.TopicsGrew = func() { calls++ }
+	j.deps.TopicsChanged = func() { calls++ }
 	j.checkLeaders(t.Context())
 	require.Zero(t, calls)
 	client := kfaketest.NewClient(t, fake)

@@ -178,7 +178,9 @@ func (r *reader) readConfigs(ctx context.Context) {
 		into.configs = settings
 		into.partitions = make(map[string]int32, len(names))
 		for _, name := range names {
-			check(partConfigs, failed[name])
+			if deleted := c == r.Source && errclass.Of(failed[name]) == errclass.NotFound; !deleted { // discovery handles that
+				check(partConfigs, failed[name])
+			}
 			into.partitions[name] = int32(len(m.Topics[name].Partitions))
 		}
 	}

@@ -110,6 +110,10 @@ func (o *Observer) Topics(ctx context.Context) (map[string]Topic, error) {
 		return nil, err
 	}
 
+	// Until the source has responded, the listing has each topic with checkpoints.
+	maps.DeleteFunc(mirrored, func(name string, _ Topic) bool {
+		return o.deps.Promotions().Records[name].Phase == topicstate.Deleted
+	})
 	for _, state := range []*topicstate.Table{before, o.deps.Promotions()} {
 		for name, rebuild := range state.Rebuilds {
 			if state.StoppedByRebuild(name) {

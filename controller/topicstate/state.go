@@ -62,13 +62,14 @@ type position struct {
 }
 
 // transitions lists what each event does. The opposite direction has the same table, with the sides exchanged. A topic
-// of the forward direction counts as mirrored while it has no record, so Promote and Delete apply to it.
+// of the forward direction counts as mirrored while it has no record, so Promote and Delete apply to it. A plan
+// can have selected a topic just before its deletion, so Promote also applies to a deleted topic.
 var transitions = map[Event]struct {
 	from []position
 	to   position
 }{
 	Select:   {from: []position{{}, {Source, Deleted}, {Target, Deleted}}, to: position{Source, Mirrored}},
-	Promote:  {from: []position{{}, {Source, Mirrored}}, to: position{Target, Promoted}},
+	Promote:  {from: []position{{}, {Source, Mirrored}, {Source, Deleted}}, to: position{Target, Promoted}},
 	Undo:     {from: []position{{Target, Promoted}, {Target, Retired}}, to: position{Source, Mirrored}},
 	Failback: {from: []position{{Target, Promoted}, {Target, Retired}}, to: position{Target, Mirrored}},
 	Retire:   {from: []position{{Target, Promoted}, {Target, Mirrored}, {Target, Deleted}}, to: position{Target, Retired}},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -36,7 +37,7 @@ func TestTransitions(t *testing.T) {
 		promoted: {refused, promoted, mirrored, back, retired, refused},
 		back:     {refused, refused, refused, back, retired, refused},
 		retired:  {refused, refused, mirrored, back, retired, refused},
-		deleted:  {mirrored, refused, refused, refused, refused, deleted},
+		deleted:  {mirrored, promoted, refused, refused, refused, deleted},
 		gone:     {mirrored, refused, refused, refused, retired, refused},
 	} {
 		for i, event := range events {
@@ -87,4 +88,34 @@ func TestChangeNeverLowersTheGeneration(t *testing.T) {
 	retire := Change{Transitions: map[string]Transition{"orders": {State: state("retired target", 4), Target: "orders"}}}
 	changed := Change{Promoted: map[string]*Promotion{"orders": measured}}.apply(NewTable(retire.apply(table)))
 	require.Equal(t, Retired, changed["orders"].Promotion.Phase)
+}
+
+func TestDeletedTopicHasNoPromotion(t *testing.T) {
+	t.Parallel()
+	table := NewTable(map[string]Record{"orders": Record{State: state("mirrored target", 2)}.completed()})
+	deleted := Transition{State: state("deleted target", 3), Deletion: &Deletion{Manual: true}}
+	table = NewTable(Change{Transitions: map[string]Transition{"orders": deleted}}.apply(table))
+	require.Empty(t, table.Promoted)
+	require.True(t, table.Records["orders"].Deletion.Manual)
+
+	table = NewTable(Change{Transitions: map[string]Transition{"orders": {State: state("mirrored source", 4)}}}.apply(table))
+	require.Nil(t, table.Records["orders"].Deletion)
+}
+
+func TestCopyChanges(t *testing.T) {
+	t.Parallel()
+	id := route.TopicID{1}
+	for name, row := range map[string]struct {
+		before, now Copy
+		changed     bool
+	}{
+		"unchanged":               {Copy{id, 5}, Copy{id, 5}, false},
+		"written":                 {Copy{id, 5}, Copy{id, 6}, true},
+		"recreated":               {Copy{id, 5}, Copy{route.TopicID{2}, 0}, true},
+		"created":                 {Copy{}, Copy{id, 0}, true},
+		"offline at the deletion": {Copy{id, -1}, Copy{id, 5}, false},
+		"offline now":             {Copy{id, 5}, Copy{id, -1}, false},
+	} {
+		require.Equal(t, row.changed, row.before.ChangedTo(row.now), name)
+	}
 }

@@ -16,6 +16,7 @@ type Record struct {
 	Promotion *Promotion         `json:"promotion,omitempty"` // only while the target is the active cluster
 	Returned  *boundary.Returned `json:"returned,omitempty"`
 	Rebuild   *Rebuild           `json:"rebuild,omitempty"`
+	Deletion  *Deletion          `json:"deletion,omitempty"` // only in the phase Deleted
 }
 
 // Table is an immutable copy of a direction's records. The maps are by source topic.
@@ -53,14 +54,15 @@ func NewTable(records map[string]Record) *Table {
 // Transition is the new state of a topic; see State.After.
 type Transition struct {
 	State
-	Target string // the name of the topic on the target
+	Target   string    // the name of the topic on the target
+	Deletion *Deletion // only for the event Delete
 }
 
 // Copies returns transitions for the opposite direction's copy of the records, by target topic.
 func Copies(transitions map[string]Transition) map[string]Transition {
 	copies := make(map[string]Transition, len(transitions))
 	for name, next := range transitions {
-		copies[next.Target] = Transition{State: next.Flipped(), Target: name}
+		copies[next.Target] = Transition{State: next.Flipped(), Target: name, Deletion: next.Deletion}
 	}
 	return copies
 }
@@ -91,6 +93,7 @@ func (c Change) apply(table *Table) map[string]Record {
 			edit(name, func(r *Record) {
 				r.State = next.State
 				r.Target = next.Target
+				r.Deletion = next.Deletion
 			})
 		}
 	}
@@ -110,10 +113,10 @@ func (c Change) apply(table *Table) map[string]Record {
 	return changed
 }
 
-// completed returns the record with a Promotion if and only if the target is active. The promotion repeats the state,
-// because most readers get only the promotion.
+// completed returns the record with a Promotion if and only if the target is active and has the topic. The promotion
+// repeats the state, because most readers get only the promotion.
 func (r Record) completed() Record {
-	if r.Active != Target {
+	if r.Active != Target || r.Phase == Deleted {
 		r.Promotion = nil
 		return r
 	}

@@ -118,8 +118,8 @@ groups:
       - alert: CausewayDataAtRisk
         expr: >-
           sum by (job, route, direction, type) (
-          increase(causeway_events_total{type=~"duplicates_possible|foreign_writer|source_diverged|topic_recreated|topic_deleted|disk_full|spill_failed|spill_corrupt|spill_set_aside"}[15m]) > 0
-          or (causeway_events_total{type=~"duplicates_possible|foreign_writer|source_diverged|topic_recreated|topic_deleted|disk_full|spill_failed|spill_corrupt|spill_set_aside"}
+          increase(causeway_events_total{type=~"duplicates_possible|foreign_writer|source_diverged|topic_recreated|disk_full|spill_failed|spill_corrupt|spill_set_aside"}[15m]) > 0
+          or (causeway_events_total{type=~"duplicates_possible|foreign_writer|source_diverged|topic_recreated|disk_full|spill_failed|spill_corrupt|spill_set_aside"}
           unless causeway_events_total offset 15m)) > 0
         labels: {severity: warning}
         annotations:

@@ -1837,6 +1837,7 @@ components:
       required: [topics]
       properties:
         topics: {type: array, items: {$ref: '#/components/schemas/PlacedTopic'}}
+        deleted: {type: array, items: {type: string}, description: The topics that were deleted on their active cluster. Their copies stay.}
         discovery_error: {type: string, description: Why the requested discovery has failed.}
     TopicHistory:
       type: object

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -117,10 +118,16 @@ func (h topicEditor) remove(ctx context.Context, topic string) error {
 		return h.admin.Delete(ctx, topic)
 	}
 
-	if h.cutovers != nil { // the topic of an interrupted rebuild belongs to the route, but is not assigned
-		if abandoned, err := h.cutovers.AbandonRebuild(ctx, topic); abandoned || err != nil {
-			return err
-		}
+	if h.cutovers == nil {
+		return lookupErr
+	}
+
+	// The topic of an interrupted rebuild and a deleted topic belong to the route, but are not assigned.
+	if abandoned, err := h.cutovers.AbandonRebuild(ctx, topic); abandoned || err != nil {
+		return err
+	}
+	if placement, err := h.cutovers.Placement(ctx, false); err == nil && slices.Contains(placement.Deleted, topic) {
+		return h.admin.Delete(ctx, topic)
 	}
 	return lookupErr
 }

@@ -219,6 +219,9 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 		if reverse := (route.ID{Name: name, Direction: route.Reverse}); list.Has(reverse) {
 			known.Originals = v.readOriginals(ctx, c.ForDirection(reverse.Opposite()))
 		}
+		// The forward direction has the deletions of both. Without them, such a topic is reported as missing.
+		placement, _ := c.ForDirection(route.ID{Name: name}).Placement(ctx)
+		known.Deleted = placement.Deleted
 		return nil
 	})
 	if err == nil {

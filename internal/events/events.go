@@ -57,7 +57,7 @@ const (
 	PartitionsAdded Type = "partitions_added"
 	// The source topic was recreated. By default it is copied from its start, and the target keeps the old records too.
 	TopicRecreated Type = "topic_recreated"
-	// A mirrored topic was deleted from the source. If that was intended, remove the topic from the route.
+	// A mirrored topic was deleted from the source. Its copy stays. The message counts the offsets that were not copied.
 	TopicDeleted Type = "topic_deleted"
 	// A topic is no longer selected. If you select it again, it resumes from its checkpoints.
 	TopicDeselected Type = "topic_deselected"

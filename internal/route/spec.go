@@ -86,3 +86,9 @@ type ReverseState struct {
 	Stored bool // a catalog has the direction, even if it does not run
 	Unread bool // the catalog that would have the direction has not been read
 }
+
+// DeletedTopic describes a source topic of a direction that was deleted on its active cluster.
+type DeletedTopic struct {
+	OnTarget bool // the target was the active cluster, so the source has the copy
+	Manual   bool // an operator had added the topic to this direction
+}

@@ -304,9 +304,9 @@
   severity: info
   summary: one cluster has or had records that the other lacks
   remedy: >-
-    `causeway gaps list` shows them. Save those that still exist with `causeway gaps export FILE --route ROUTE`, and
-    then run `causeway gaps accept --route ROUTE`. If other routes or producers write to the target topic on purpose,
-    also declare it `shared` in `route.topics`.
+    Run `causeway gaps accept --route ROUTE`. Before that, `causeway gaps list` shows the records, and
+    `causeway gaps export FILE --route ROUTE` can save those that still exist. If other routes or producers write to the
+    target topic on purpose, also declare it `shared` in `route.topics`.
   details: >-
     Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
   failover: not ready
@@ -754,15 +754,13 @@
   records: true
   failover: not ready
 - code: source_topic_deleted
-  severity: warning
+  severity: info
   summary: the source topic was deleted
   remedy: >-
-    Remove the topic from the route with `causeway topics remove TOPIC --route ROUTE`. Or add it to
-    `route.topics.exclude`, delete its name from `route.topics.include`, and reload the configuration.
+    None. The copy stays, and the topic leaves the route when its fetched records are copied. If topic discovery is off, or
+    `route.on.deleted` is `halt`, run `causeway topics remove TOPIC --route ROUTE`.
   state: stopped
   records: true
-  failover: not ready
-  on_promote: warns
 - code: route_paused
   severity: warning
   summary: paused by an operator

@@ -336,7 +336,6 @@ func TestStateAndLagOfARouteFollowItsPartitions(t *testing.T) {
 		"all are unassigned":    {slices.Repeat([]Code{NoWorker}, 4), 0, -1, StateUnassigned},
 		"halted and unassigned": {[]Code{ACLMissing, ACLMissing, NoWorker, NoWorker}, 0, -1, StateDegraded},
 		"halted with lag":       {[]Code{ACLMissing}, 5, 5, StateDegraded},
-		"stopped":               {[]Code{SourceTopicDeleted}, 0, -1, StateDegraded},
 		"starting":              {[]Code{PartitionNotStarted}, -1, -1, StateStarting},
 		"paused without lag":    {[]Code{PartitionPaused}, 0, 0, StateDegraded},
 		"paused with lag":       {[]Code{PartitionPaused}, 1, 1, StateDegraded},

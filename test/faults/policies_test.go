@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -140,7 +139,7 @@ func TestC7RejectedRecordsByPolicy(t *testing.T) {
 	k.RequireCopy(t, k, raised, raised+".copy", 10)
 }
 
-// TestDeletedTopicStopsByPolicy tests the setting "deleted: stop". Deleting a source topic must not halt it. If
+// TestDeletedTopicStopsByPolicy tests the default of route.on.deleted. Deleting a source topic must not halt it. If
 // the topic is recreated, it must be mirrored from its first record.
 func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	testkit.Integration(t)
@@ -149,7 +148,6 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	const topic, other = "deleted.stops", "deleted.not"
 	m := mirrorWithin(t, k, topic+","+other)
 	m.Args[0] = testkit.ShortTimers
-	m.Configure("route: {on: {deleted: stop}}\n")
 	for _, name := range []string{topic, other} {
 		k.CreateTopic(t, name, 1, nil)
 		k.Load(t, name, 0, 100)
@@ -158,11 +156,6 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	m.API().AwaitCaughtUp(topic)
 	k.DeleteTopic(t, topic)
 	m.API().AwaitEvent("topic_deleted", topic)
-	p := m.API().Partitions(topic)
-	require.Len(t, p, 1)
-	require.Equal(t, []any{"stopped", int64(-1)}, []any{p[0].State, p[0].LagRecords})
-	require.NotEmpty(t, p[0].Reason)
-	awaitCondition(t, m, status.SourceTopicDeleted)
 	require.Empty(t, m.API().Events("partition_halted"))
 	k.Load(t, other, 100, 100)
 	m.API().AwaitCaughtUp(other)

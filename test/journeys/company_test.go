@@ -203,6 +203,10 @@ func (c *company) perform(words []string) (output string) {
 		c.siteNamed(words[1]).writeRecords(words[2], c.number(words[3]))
 	case is("read-records", 3):
 		return c.siteNamed(words[1]).readRecords(words[2], words[3])
+	case is("count-records", 2):
+		return fmt.Sprint(len(c.siteNamed(words[1]).Records(words[2])), " records")
+	case is("watch-status", 1):
+		return c.watchStatus(words[1])
 	case is("delete-topic", 2):
 		_, err := c.siteNamed(words[1]).Admin.DeleteTopic(c.t.Context(), words[2])
 		require.NoError(c.t, err)
@@ -283,6 +287,20 @@ func (c *company) runCommand(args []string) string {
 	return fmt.Sprintf("exit code %d\n%s", code, terminal)
 }
 
+// watchStatus runs `causeway status` every second, and returns the verdicts and the conditions whenever they change.
+func (c *company) watchStatus(period string) string {
+	duration, err := time.ParseDuration(period)
+	require.NoError(c.t, err)
+	verdicts := regexp.MustCompile(`(?m)^(route|failover|error|warning|info) .*$`)
+
+	var seen []string
+	for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(time.Second) {
+		output := c.runCommand([]string{"status"})
+		seen = append(seen, strings.Join(verdicts.FindAllString(output, -1), "\n"))
+	}
+	return strings.Join(slices.Compact(seen), "\n")
+}
+
 func (c *company) post(url, body string) string {
 	response, err := c.http.Post(url, "application/x-www-form-urlencoded", strings.NewReader(body)) // as curl does
 	require.NoError(c.t, err)
@@ -298,6 +316,7 @@ var changingParts = []struct{ pattern, replacement string }{
 	{`(?m)^(event|process)  .*$`, ""}, // the end of the status
 	{`\b\d{8}-\d{6}\.\d{3}-\w+`, "ID"},
 	{`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?Z?`, "TIME"},
+	{`\b\d{15,} +`, "EVENT "},
 	{`, after [\d.]+s`, ", after DURATION"},
 	{`[\d.]+m?s ago`, "DURATION ago"},
 	{`(?m)^(Gateways: +)\S+:`, "${1}HOST:"},

@@ -32,7 +32,9 @@
 //	stop-app GROUP                      stops it; a later start-app continues to count what it has read
 //	write-records CLUSTER TOPIC COUNT   writes to partition 0, without an application
 //	read-records CLUSTER TOPIC GROUP    counts the records of a topic, and commits its end for the group
+//	count-records CLUSTER TOPIC         only counts them
 //	delete-topic CLUSTER TOPIC          deletes a topic
+//	watch-status DURATION               prints each verdict that the status has during that time
 //
 // Single quotes keep the spaces of an argument. A command that fails does not fail its step; the output has its exit code.
 // Commands that are joined with && run without a pause between them. That is how to restart the only process without a page:

@@ -188,14 +188,11 @@ func TestRebuildReportsTheStrandedRecordsThatItHasDeleted(t *testing.T) {
 	})
 }
 
-func TestPromoteNamesTheRemedyForADeletedSourceTopic(t *testing.T) {
-	simulate(t, func(_ *testing.T, d *deployment) {
+func TestPromoteOmitsATopicThatWasJustDeleted(t *testing.T) {
+	simulate(t, func(t *testing.T, d *deployment) {
 		d.startSites(routeOf("ab", "'.*'"))
 		d.a.deleteTopic("audit")
-		d.named(d.refused("promote --yes"), "topics remove")
-		d.awaitCondition(status.SourceTopicDeleted) // the mirror has now noticed the deletion too
-		remedy := d.named(d.refused("promote --yes"), "topics remove")
-		d.run(remedy+" --yes", "promote --yes")
+		require.NotContains(t, d.run("promote --yes"), "audit")
 	})
 }
 

@@ -241,6 +241,12 @@ func (c *Client) Promotions(ctx context.Context) ([]cutover.Promotion, error) {
 	return All[cutover.Promotion](ctx, c, "/api/v1/promotions", nil)
 }
 
+// Placement returns which cluster the clients of each topic use, as far as the direction knows.
+func (c *Client) Placement(ctx context.Context) (p cutover.Placement, err error) {
+	err = c.Get(ctx, "/api/v1/placement", nil, &p)
+	return p, err
+}
+
 // Gaps lists the known gaps.
 func (c *Client) Gaps(ctx context.Context) ([]gaps.Gap, error) {
 	return All[gaps.Gap](ctx, c, "/api/v1/gaps", nil)

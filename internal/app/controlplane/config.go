@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
 )
 
 // ControllerConfig returns the configuration of the route's controller. cfg must be validated. mapping is nil if the
@@ -47,6 +48,7 @@ func ControllerConfig(cfg *config.Route, mapping *handler.Handler) controller.Co
 		out.Lag.MinTime = tuning.MinLagTime
 		out.Lag.Valid = tuning.MaxLagAge
 	}
+	out.Discovery.DropDeleted = mirror.PoliciesOf(cfg.On).Deleted == mirror.Stop
 	return out
 }
 

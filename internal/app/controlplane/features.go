@@ -170,7 +170,7 @@ func (c *Controller) newInventory() *inventory.Job {
 		discovered := err == nil && term.Selection.Discovered()
 		return c.topics.Standbys(), discovered
 	}
-	deps.TopicsGrew = func() { c.DiscoverSoon() }
+	deps.TopicsChanged = func() { c.DiscoverSoon() }
 	if c.configs != nil {
 		deps.AfterFailover = c.configs.AfterFailover
 		deps.SyncACLs = c.configs.SyncACLs

@@ -57,6 +57,8 @@ type Config struct {
 	Reversed bool
 	// Promotions has the topics of the running mirror, and replaces Reversed for them. Its keys are the source topics of File.
 	Promotions map[string]Promotion
+	// Deleted lists the source topics of File that were deleted on their active cluster. Their copies are not compared.
+	Deleted []string
 	// Originals has the standby settings of the topics that were failed back. Its keys are the target topics of File.
 	Originals map[string]topicconfig.Original
 	Gaps      []gaps.Gap // the known gaps of the route
@@ -388,6 +390,9 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 
 // skipReason returns why a source topic is not compared, or "".
 func (v *verification) skipReason(topic string) string {
+	if slices.Contains(v.Deleted, topic) {
+		return "it was deleted, and only its copy is left"
+	}
 	if _, ofMirror := v.Promotions[topic]; ofMirror && !v.OnlyPatterns {
 		return v.topics.Exclusion(topic)
 	}
@@ -551,6 +556,9 @@ func (v *verification) checkSelection(ctx context.Context, source *side, found *
 		topics.SkipReason = func(string) string { return "" }
 	}
 	problems = append(problems, settings.Check(topics)...)
+	if !v.OnlyPatterns { // the file may still name a deleted topic
+		problems = slices.DeleteFunc(problems, func(p selection.Problem) bool { return slices.Contains(v.Deleted, p.Text) })
+	}
 
 	selection.ExplainHidden(ctx, problems, source.explain.Control.HiddenTopics)
 	for _, problem := range problems {
