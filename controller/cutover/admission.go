@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -17,6 +18,7 @@ type admission struct {
 	opposite   func() (other direction, exists bool)
 	directions func() directions
 	targetName func(topic string) string
+	observer   *observe.Observer
 	deletions  *deletions
 }
 
@@ -58,6 +60,29 @@ func (a admission) withoutRecord(ctx context.Context, both directions, targets m
 	}
 	sources, err := forward.newTopics().ofTarget(ctx, slices.Collect(maps.Keys(targets)))
 	return slices.Collect(maps.Keys(sources)), err
+}
+
+// checkNamed returns an error if an operator adds a topic without a record, whose copy would follow the records that
+// applications have written to the other cluster.
+func (a admission) checkNamed(ctx context.Context, name string) error {
+	both := a.directions()
+	if both.stateOf(name).Phase != topicstate.None {
+		return nil
+	}
+	refusal := &route.InvalidError{Key: "topic", Value: name, Reason: "cannot be added, because the other cluster has its own records in it"}
+
+	if both.own.direction == route.Reverse {
+		target := a.observer.Target(ctx, a.targetName(name))
+		if target.Err == nil && !target.Empty(a.targetName(name)) {
+			return refusal
+		}
+		return target.Err
+	}
+	topic, err := a.own.newTopics().describeOne(ctx, name, a.targetName(name))
+	if topic.createdOnTarget && topic.recordsOnTarget {
+		return refusal
+	}
+	return err
 }
 
 // record stores that the direction mirrors topics. The opposite direction gets its copy of a new state first, so that it

@@ -130,6 +130,7 @@ func (*fakeRoute) SelectedPromoted(context.Context, bool) ([]string, error) { re
 func (*fakeRoute) Permit(string, string) error                             { return nil }
 func (*fakeRoute) Targets(context.Context) (map[string]bool, error)        { return map[string]bool{}, nil }
 func (*fakeRoute) Reverse() route.ReverseState                             { return route.ReverseState{} }
+func (*fakeRoute) Unselected(map[string]observe.Topic) []string            { return nil }
 func (*fakeRoute) Paused() bool                                            { return false }
 func (*fakeRoute) Others() Others                                          { return Others{} }
 func (*fakeRoute) Allows(map[string]observe.Topic) error                   { return nil }
@@ -344,7 +345,7 @@ func TestPromotionsAreUnknownUntilTheyHaveBeenRead(t *testing.T) {
 func TestOppositeDirectionThatIsStartingIsNoLossOfLeadership(t *testing.T) {
 	t.Parallel()
 	starting := &fakeRoute{manager: New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry()})}
-	_, err := prepareOpposite(t.Context(), newEnvironment(Config{}, Deps{Opposite: starting}), nil)
+	_, err := new(Deps{Opposite: starting}).awaitOpposite(t.Context())
 	require.Error(t, err)
 	require.NotErrorIs(t, err, route.ErrNotLeader)
 }

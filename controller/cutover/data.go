@@ -54,6 +54,8 @@ type planData struct {
 
 	// growth starts with the dry run, so that the first step need not wait for a whole quiet period. It is not stored.
 	growth *observe.Growth
+	// requested is true if this leader has received the request for the plan. It is not stored.
+	requested bool
 }
 
 func (d planData) movesClients() bool { return len(d.Gateways) > 0 }

@@ -181,6 +181,9 @@ type Topology interface {
 	// Select returns the source topic of each of the target topics that the route's patterns select, and that the reverse
 	// direction may mirror. Only the forward direction may call it.
 	Select(targets []string) (map[string]string, error)
+	// Unselected returns the target topics that the reverse direction would copy although no pattern selects them. The result
+	// is empty for a failback to the forward direction.
+	Unselected(topics map[string]observe.Topic) []string
 	// Prepare starts the direction, so that it can map the given topics back. It adds no topic, and is idempotent.
 	Prepare(ctx context.Context, topics map[string]observe.Topic) error
 	// SetUses stores what the processes do with the directions. It needs only the route's configured target, unless the

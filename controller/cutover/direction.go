@@ -46,6 +46,9 @@ type direction interface {
 	// listTopics updates snapshot.mirrored.
 	listTopics(ctx context.Context) error
 
+	// requestedTopics holds the manually added topics that a request has allowed the direction to copy; see checkRequested.
+	requestedTopics() offsets.Table[bool]
+
 	// A failback and an undo call these methods, in this order.
 	stop(ctx context.Context, topics []string) error
 	seed(ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap, replaced replacedTargets) error
@@ -110,6 +113,10 @@ func (d *localDirection) newTopics() *newTopics { return d.created }
 func (d *localDirection) listing() *listing { return d.listed }
 
 func (d *localDirection) promoteLock() *backoff.Mutex { return &d.promoting }
+
+func (d *localDirection) requestedTopics() offsets.Table[bool] {
+	return offsets.Table[bool]{Store: d.env.Store, Name: "requested-topics"}
+}
 
 func (d *localDirection) store(ctx context.Context, next map[string]topicstate.Transition) error {
 	return d.env.promotions.Put(ctx, topicstate.Change{Transitions: next})

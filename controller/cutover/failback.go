@@ -108,7 +108,7 @@ func prepareStep() step {
 		Description: "Prepare mirroring from {target} to {source}",
 		IfStopped:   NothingChanged,
 		Do: func(ctx context.Context, env *environment, try *attempt) error {
-			opposite, err := prepareOpposite(ctx, env, try.topics())
+			opposite, err := prepareOpposite(ctx, env, try)
 			if err != nil {
 				return err
 			}
@@ -119,23 +119,55 @@ func prepareStep() step {
 
 // prepareOpposite starts the opposite direction if necessary, and returns it. Each step that uses the direction calls
 // it, because a stored plan can start at any step, and must not change more than the configuration allows.
-func prepareOpposite(ctx context.Context, env *environment, topics map[string]observe.Topic) (direction, error) {
+func prepareOpposite(ctx context.Context, env *environment, try *attempt) (direction, error) {
+	topics := try.topics()
 	if err := env.Topology.Others().Unknown; err != nil {
 		return nil, err
 	}
 	if err := env.Topology.Check(ctx, topics); err != nil {
 		return nil, err
 	}
+	manual := env.Topology.Unselected(topics)
+	if !try.data.requested {
+		running, _ := env.opposite()
+		if err := checkRequested(ctx, running, manual); err != nil {
+			return nil, err
+		}
+	}
+
 	if err := env.own.listing().prepare(ctx, topics); err != nil {
 		return nil, err
 	}
-	return env.awaitOpposite(ctx)
+	opposite, err := env.awaitOpposite(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return opposite, opposite.requestedTopics().Update(ctx, manual, func(string, bool, bool) (bool, bool) { return true, true })
+}
+
+// checkRequested returns an error unless an operator has requested a failback of some target topics that the file does not
+// select. The evidence is on the source. Write access to the state on the target would otherwise be enough to append to
+// any topic of the source, or to delete it. opposite may be nil.
+func checkRequested(ctx context.Context, opposite direction, targets []string) (err error) {
+	var requested map[string]bool
+	if opposite != nil {
+		if requested, err = opposite.requestedTopics().Get(ctx, targets); err != nil {
+			return err
+		}
+	}
+	for _, target := range targets {
+		if !requested[target] {
+			return fmt.Errorf("route.topics.include does not select topic %s, and no request for it is known; "+
+				"cancel the cutover, and run the command again", target)
+		}
+	}
+	return nil
 }
 
 // withOpposite returns a function that sets attempt.opposite before it observes.
 func withOpposite(read observeFunc) observeFunc {
 	return func(ctx context.Context, env *environment, try *attempt) (_ *observe.Observation, err error) {
-		if try.opposite, err = prepareOpposite(ctx, env, try.topics()); err != nil {
+		if try.opposite, err = prepareOpposite(ctx, env, try); err != nil {
 			return nil, err
 		}
 		return read(ctx, env, try)
@@ -330,7 +362,7 @@ func previewStart(ctx context.Context, env *environment, try *attempt) error {
 
 // startOpposite lets the opposite direction mirror the topics. If it has promoted them before, that promotion ends.
 func startOpposite(ctx context.Context, env *environment, try *attempt) error {
-	opposite, err := prepareOpposite(ctx, env, try.topics())
+	opposite, err := prepareOpposite(ctx, env, try)
 	if err != nil {
 		return err
 	}

@@ -178,6 +178,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		opposite:   env.opposite,
 		directions: env.directions,
 		targetName: deps.TargetName,
+		observer:   env.observer,
 		deletions:  created.deletions,
 	}
 	return created

@@ -235,7 +235,15 @@ func (m *Manager) TopicHistory(ctx context.Context, name string) (TopicHistory, 
 	if err != nil {
 		return TopicHistory{}, fmt.Errorf("load the checkpoint of topic %s: %w", name, err)
 	}
-	return TopicHistory{Known: len(checkpoints) > 0 || own.excluded(name)}, nil
+	if len(checkpoints) > 0 || own.excluded(name) {
+		return TopicHistory{Known: true, Direction: route.Forward}, nil
+	}
+
+	topic, err := current.env.own.newTopics().describeOne(ctx, name, m.deps.TargetName(name))
+	if side, _ := topic.activeSide(true); side == topicstate.Target {
+		return TopicHistory{Known: true, Direction: route.Reverse}, nil
+	}
+	return TopicHistory{}, err
 }
 
 // Promotions lists the promoted topics, sorted. It does no I/O, and returns false until the leader has read them.
@@ -445,11 +453,8 @@ func (m *Manager) Adding(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
-	if forward := current.env.forward(); forward != nil {
-		conflicts := forward.newTopics().latestConflicts()
-		if slices.Contains(conflicts, topic) || slices.Contains(conflicts, m.deps.TargetName(topic)) {
-			return &route.InvalidError{Key: "topic", Value: topic, Reason: status.TopicOnBothClusters.Entry().Summary}
-		}
+	if err = current.admission.checkNamed(ctx, topic); err != nil {
+		return err
 	}
 	return current.admission.record(ctx, []string{topic})
 }
@@ -473,7 +478,8 @@ func (m *Manager) Deleted(ctx context.Context) (map[string]route.DeletedTopic, e
 	both := current.env.directions()
 	all := map[string]route.DeletedTopic{}
 	for name, deletion := range both.deletedOn(topicstate.Source) {
-		all[name] = route.DeletedTopic{Manual: deletion.Manual}
+		// The state on the other cluster must not add a topic that the file does not select.
+		all[name] = route.DeletedTopic{Manual: deletion.Manual && both.own.Records[name].Deletion != nil}
 	}
 	for name := range both.deletedOn(topicstate.Target) {
 		all[name] = route.DeletedTopic{OnTarget: true}

@@ -130,6 +130,15 @@ func (n *newTopics) describe(ctx context.Context, targets map[string]string) (ma
 	return described, nil
 }
 
+// describeOne is describe for a topic that an operator has named.
+func (n *newTopics) describeOne(ctx context.Context, name, target string) (newTopic, error) {
+	if target == "" || !n.directions().hasMoved() {
+		return newTopic{}, nil
+	}
+	described, err := n.describe(ctx, map[string]string{name: target})
+	return described[name], err
+}
+
 // ofSource returns those of the topics without a record that the forward direction mirrors. The argument maps source
 // topics to target topics.
 func (n *newTopics) ofSource(ctx context.Context, targets map[string]string) (names []string, err error) {
@@ -205,12 +214,10 @@ func (n *newTopics) createdOnTarget(ctx context.Context) (map[string]observe.Top
 // conditions returns a condition for each topic that applications write on both clusters. It does no I/O.
 func (n *newTopics) conditions() (all []status.Condition) {
 	both := n.directions()
-	for _, name := range n.latestConflicts() {
+	for _, name := range *cmp.Or(n.conflicts.Load(), &[]string{}) {
 		if !both.own.knows(name) {
 			all = append(all, status.TopicOnBothClusters.Of(status.ScopeTopic, name, ""))
 		}
 	}
 	return all
 }
-
-func (n *newTopics) latestConflicts() []string { return *cmp.Or(n.conflicts.Load(), &[]string{}) }

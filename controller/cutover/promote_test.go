@@ -33,7 +33,7 @@ func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
 	require.NoError(t, sealed[orders()].Err)
 
 	manager := New(DefaultConfig(), Deps{
-		Registerer: prometheus.NewRegistry(), Store: readOnlyCheckpoints{forward}, Target: target,
+		Registerer: prometheus.NewRegistry(), Store: readOnlyCheckpoints{forward}, Source: target, Target: target,
 		Selection: forward, Assignment: forward, Lineage: forward, Opposite: forward,
 		Ignored: func() []status.Ignore { return nil },
 	})

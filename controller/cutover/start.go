@@ -57,6 +57,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 			Skipped:    slices.Sorted(maps.Keys(chosen.finished)),
 			Topics:     maps.Clone(chosen.topics),
 			growth:     &observe.Growth{},
+			requested:  true,
 		},
 	}
 	if len(chosen.topics) == 0 && len(chosen.finished) > 0 && !next.notes.Blocks(req.Accept) {

@@ -286,6 +286,15 @@ func (o *Opposite) Select(targets []string) (map[string]string, error) {
 	return sources, nil
 }
 
+// Unselected implements cutover.Opposite.
+func (o *Opposite) Unselected(topics map[string]observe.Topic) []string {
+	if o.id().Direction == route.Forward {
+		return nil
+	}
+	rules, err := o.rules(topics)
+	return slices.DeleteFunc(observe.TargetsOf(topics), func(target string) bool { return err == nil && rules.Selects(target) })
+}
+
 // Prepare implements cutover.Opposite.
 func (o *Opposite) Prepare(ctx context.Context, topics map[string]observe.Topic) error {
 	if _, exists := o.Manager(); !exists && o.id().Direction == route.Reverse { // it has no topics yet

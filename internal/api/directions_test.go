@@ -198,7 +198,7 @@ func TestDirectionOfAStoppedTopicIsNotGuessed(t *testing.T) {
 	for _, lost := range []route.Direction{route.Forward, route.Reverse} {
 		s := newSplitRoute(t, map[route.Direction]Leadership{lost: standby{}})
 		routesOf(s.Server).hosted[lost].Listed = false
-		for _, topic := range []string{"never-moved", "created-on-b", "new"} {
+		for _, topic := range []string{"never-moved", "new"} {
 			require.Equal(t, http.StatusServiceUnavailable, s.addTopic(t, topic), "%s without %s", topic, lost)
 			require.Empty(t, s.applied())
 		}

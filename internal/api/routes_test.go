@@ -89,9 +89,7 @@ func TestOnlyARestoreAddsAReverseDirection(t *testing.T) {
 		{"", `"name":"x"`, http.StatusConflict},
 		{"", `"name":"x.reverse"`, http.StatusUnprocessableEntity},
 		{"", `"name":"x.forward"`, http.StatusUnprocessableEntity},
-		{"", `"name":"x","share":"all"`, http.StatusUnprocessableEntity},
-		{"restore=true", `"name":"x","share":"all"`, http.StatusUnprocessableEntity},
-		{"restore=true", `"name":"x","direction":"reverse","share":"all"`, http.StatusConflict},
+		{"restore=true", `"name":"x","direction":"reverse"`, http.StatusConflict},
 		{"restore=true", `"name":"x.reverse"`, http.StatusUnprocessableEntity},
 		{"", `"name":"x","direction":"reverse"`, http.StatusUnprocessableEntity},
 	} {

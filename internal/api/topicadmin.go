@@ -90,11 +90,13 @@ func toDirectionOfNewTopic(pair directionPair) error {
 		return err
 	}
 
+	if !known { // a topic of the configured source is the next wave, even if all other topics have moved
+		direction = pair.direction(route.Forward)
+	}
 	ctx := pair.ex.request.Context()
 	response := pair.repeat(ctx, direction)
-	absentFromFirstSource := !known && response.code == http.StatusNotFound
-	if absentFromFirstSource && pair.second.Listed { // clients may have created the topic on the other cluster
-		response = pair.repeat(ctx, pair.second)
+	if !known && response.code == http.StatusNotFound { // clients may have created the topic on the other cluster
+		response = pair.repeat(ctx, pair.direction(route.Reverse))
 	}
 	response.writeTo(pair.ex.response)
 	return nil

@@ -82,6 +82,28 @@ func TestDiscoveryFollowsTheLastTopic(t *testing.T) {
 	})
 }
 
+func TestTopicThatAnOperatorAddsAfterAMoveIsCopiedFromTheClusterThatUsesIt(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = "include: [orders]"
+		w.b.create("older", 1)
+		m := w.mirroring("orders")
+		m.moveTo("b")
+		for _, topic := range []string{"on-a", "used-on-b", "used-on-both"} {
+			w.a.create(topic, 1)
+			w.b.create(topic, 1)
+		}
+		w.a.produce("used-on-both", 1)
+		w.b.produce("used-on-both", 1)
+		require.Error(t, m.command("topics", "add", "used-on-both").Err())
+
+		for topic, active := range map[string][2]*site{"on-a": {w.a, w.b}, "used-on-b": {w.b, w.a}, "older": {w.b, w.a}} {
+			written := active[0].produce(topic, 2)
+			m.succeed("topics", "add", topic)
+			active[1].AwaitValues(topic, written)
+		}
+	})
+}
+
 func TestNewTopicsAreMirroredWhileBothDirectionsHaveTopics(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.b.create("unrelated", 1)

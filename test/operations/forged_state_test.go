@@ -124,7 +124,7 @@ func TestReverseRouteCopiesOnlyPromotedTopics(t *testing.T) {
 		f := newForgery(d, "coordination: {kafka: {cluster: target}}")
 		d.refused("routes add back --source target --target source --topics orders --start latest")
 		f.put("routes/default.reverse/topics/evil", forgedAssignment)
-		f.put("catalog", `{"v":1,"routes":[{"name":"default","direction":"reverse","source":"target","target":"source","share":"some"}]}`)
+		f.put("catalog", `{"v":1,"routes":[{"name":"default","direction":"reverse","source":"target","target":"source"}]}`)
 		d.awaitCondition(status.TopicNotAllowed, "--route default")
 		require.Empty(t, d.a.PartitionInfos("evil"))
 
@@ -132,7 +132,7 @@ func TestReverseRouteCopiesOnlyPromotedTopics(t *testing.T) {
 		d.b.write("orders")
 		d.run("wait")
 		require.Equal(t, 8, d.a.count("orders"))
-		d.refused("topics add evil")
+		require.Empty(t, d.a.PartitionInfos("evil"))
 	})
 }
 
@@ -148,12 +148,11 @@ func TestForgedFailbackDoesNotWriteToTheSource(t *testing.T) {
 		"read-only":        {"server: {read_only: true}", "orders", "orders", 0, "server.read_only"},
 		"at the last step": {"", "payouts", "payouts", 3, "route.topics.include"},
 	}, func(t *testing.T, d *deployment, row row) {
-		const promotion = `{"promoted":{"target":%q,"kind":"promote","recorded":true,"partitions":[{"p":0},{"p":1}]}}`
+		const promotion = `{"generation":1,"active":"target","phase":"promoted","target":%q,` +
+			`"promotion":{"kind":"promote","plan":"x","recorded":true,"partitions":[{"p":0},{"p":1}]}}`
 		f := newForgery(d, "")
 		f.putPlan("failback", row.topic, row.target, []string{"prepare", "check", "offsets", "start"}[row.step:]...)
-		f.putRows("cutovers", map[string]string{
-			"promoted/" + row.topic: fmt.Sprintf(promotion, row.target),
-		})
+		f.putRows("topics", map[string]string{row.topic: fmt.Sprintf(promotion, row.target)})
 		f.restart(row.file)
 
 		d.awaitOutput(row.want, "cutovers describe x --route default -o json")

@@ -152,7 +152,7 @@ func TestResolve(t *testing.T) {
 		{"promote>a", "-x:failed_back y:failed_back", "x:mirrored", "reverse !y"},
 		{"retire", "-x:failed_back", "lost", "forward"},
 		{"retire", "lost", "x:mirrored", "retry"},
-		{"retire ay", "-x>ax:failed_back", "ax>x:mirrored ay>y:mirrored", "forward y"},
+		{"retire ay", "-x>ax:failed_back y>ay:failed_back", "ax>x:mirrored ay>y:mirrored", "forward y"},
 		{"retire", "-x:failed_back y:failed_back", "x:mirrored y:promoted", "ambiguous"},
 		{"retire", "-unneeded", "x:retired", "reverse"},
 		{"retire", "-unneeded", "x:promoted", "reverse"},
