@@ -147,7 +147,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		created: &newTopics{
 			route:      deps.Route,
 			timeout:    cfg.ReadTimeout,
-			target:     deps.Target.Client,
+			target:     deps.Target,
 			observer:   env.observer,
 			lineage:    deps.Lineage,
 			topology:   deps.Opposite,
@@ -156,7 +156,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		},
 		listed: &listing{
 			cfg:        cfg,
-			source:     deps.Source.Client,
+			source:     deps.Source,
 			topology:   deps.Opposite,
 			own:        gatewaySide,
 			opposite:   env.opposite,

@@ -6,11 +6,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -88,7 +88,7 @@ func (d directions) needsReverse() bool {
 // while a cluster is lost. Only the listing of the forward direction is used. It is safe for concurrent use.
 type listing struct {
 	cfg        Config
-	source     *wire.Client
+	source     *boundary.Cluster
 	topology   Topology
 	own        *gateways.Direction
 	opposite   func() (other direction, exists bool)
@@ -142,7 +142,7 @@ func (l *listing) settle(ctx context.Context, finishing string) error {
 	reverse, _ := l.opposite()
 	probe, cancelProbe := context.WithTimeout(ctx, l.cfg.ReadTimeout/5)
 	defer cancelProbe()
-	_, sourceErr := l.source.Brokers(probe)
+	_, sourceErr := l.source.Client.Brokers(probe)
 	if sourceErr != nil {
 		reverse = nil
 	}

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -51,7 +51,7 @@ func (t newTopic) activeSide(sourceInUse bool) (side topicstate.Side, conflict b
 type newTopics struct {
 	route      route.Route
 	timeout    time.Duration
-	target     *wire.Client
+	target     *boundary.Cluster
 	observer   *observe.Observer
 	lineage    Lineage
 	topology   Topology
@@ -70,7 +70,7 @@ func (n *newTopics) beforeMove(ctx context.Context) error {
 
 	ctx, cancel := context.WithTimeout(ctx, n.timeout)
 	defer cancel()
-	metadata, err := n.target.Metadata(ctx)
+	metadata, err := n.target.Client.Metadata(ctx)
 	if err != nil {
 		return fmt.Errorf("list the topics of %s: %w", n.route.Target, err)
 	}
@@ -198,7 +198,7 @@ func (n *newTopics) createdOnTarget(ctx context.Context) (map[string]observe.Top
 	}
 	limited, cancel := context.WithTimeout(ctx, n.timeout)
 	defer cancel()
-	metadata, err := n.target.Metadata(limited)
+	metadata, err := n.target.Client.Metadata(limited)
 	if err != nil {
 		return nil, fmt.Errorf("list the topics of %s: %w", n.route.Target, err)
 	}
