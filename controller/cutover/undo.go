@@ -103,7 +103,11 @@ func measureCopies(ctx context.Context, env *environment, try *attempt) error {
 		return err
 	}
 	try.data.setPartitions(measured.Promoted, measured.Observation)
-	try.add(check.Boundaries(measured))
+	recreated := map[string]bool{} // these topics have no boundaries, and checkResumable decides about them
+	for name := range measured.Promoted {
+		recreated[name] = measured.SourceRecreated(name)
+	}
+	try.add(check.Boundaries(measured.Without(recreated)))
 	try.measured = measured.Without(try.delayed())
 	return nil
 }
@@ -194,13 +198,16 @@ func seedOwn(ctx context.Context, env *environment, try *attempt) error {
 	for _, partition := range measured.Partitions {
 		to := measured.TargetOf(partition)
 		record := measured.Promoted[partition.Topic]
-		_, started := measured.Started(partition)
+		checkpoint, started := measured.Started(partition)
 		if !started || measured.Target.Missing(to) || measured.Target.Recreated(to.Topic, record.TargetID) {
 			seeds = append(seeds, boundary.FullCopySeed(partition))
 			continue
 		}
 
-		at := measured.Boundaries[partition]
+		at, compared := measured.Boundaries[partition]
+		if !compared { // the source has deleted the topic, which discovery then records
+			at.Checkpoint = checkpoint
+		}
 		end := measured.Target.Of(to).End
 		seeds = append(seeds, at.UndoSeed(end))
 		orphans[partition.Topic] = append(orphans[partition.Topic], offsets.Gap{

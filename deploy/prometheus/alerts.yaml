@@ -61,7 +61,7 @@ groups:
       # An unhealthy route has one of the alerts above. The excluded codes have no effect on a failover.
       - alert: CausewayFailoverNotReady
         expr: >-
-          (max by (job, route, direction, code) (causeway_conditions{severity="info",code!~"cutover_in_progress|copy_only|clients_held|promoted|retired|failed_back|topic_pattern_unmatched|group_pattern_unmatched|state_not_durable|throttled|rate_limited|records_skipped|client_list_incomplete|copies_not_purged|offsets_aligning|streams_state_invalid"}
+          (max by (job, route, direction, code) (causeway_conditions{severity="info",code!~"cutover_in_progress|copy_only|clients_held|promoted|retired|failed_back|topic_pattern_unmatched|group_pattern_unmatched|state_not_durable|throttled|rate_limited|records_skipped|source_topic_deleted|client_list_incomplete|copies_not_purged|offsets_aligning|streams_state_invalid"}
           and on (job, instance, route, direction) causeway_route_failover_ready == 0)
           or on (job, route, direction) min by (job, route, direction) (causeway_route_failover_ready) == 0)
           unless on (job, route, direction) causeway_route_healthy == 0

@@ -1687,6 +1687,10 @@
       remedy: >-
         To keep the records of {source}, run `causeway cutovers undo --export-stranded FILE --accept topic_rebuilt --route ROUTE`,
         which deletes these topics on {target}. To keep those of {target}, run `causeway failback --topics TOPIC --route ROUTE`.
+  cases:
+    source_missing: >-
+      If the applications use these topics on {target}, run `causeway failback --topics TOPIC --route ROUTE`. After the undo,
+      their copies stay on {target}, and are not mirrored.
 - code: log_truncated
   severity: error
   summary: logs end before their recorded offsets

@@ -105,3 +105,27 @@ func withWaves(s scenario, seed uint64) scenario {
 	g.steps = append(g.steps, s.steps[at:]...)
 	return g.scenario
 }
+
+// withDeletion lets the applications delete a topic on its active cluster in some journeys, and often create it again. It has its
+// own random numbers, so it does not change the other steps of a seed.
+func withDeletion(s scenario, seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 12)), scenario: s}
+	if !s.hasAny("journey") || s.hasAny("gateway", "processor") || s.sharesTarget() || !g.chance(25) {
+		return s
+	}
+
+	at := 1 + g.IntN(len(s.steps))
+	for at < len(s.steps) && slices.ContainsFunc(s.steps[max(0, at-2):at], step.postpones) {
+		at++
+	}
+	topic := g.pick([]string{"t1", "t2"})
+	g.steps = append(slices.Clone(s.steps[:at]), step{"delete", topic, "active"})
+	g.maybe(70, "settle")
+	if g.chance(60) {
+		g.add("create", topic, "active")
+		g.add("produce", topic, "active")
+		g.maybe(50, "settle")
+	}
+	g.steps = append(g.steps, s.steps[at:]...)
+	return g.scenario
+}

@@ -208,7 +208,10 @@ func (w *world) followListings() {
 
 // replace loses a standby for good. An empty cluster gets its address.
 func (w *world) replace(s *site) {
-	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving || t.active == s && t.on[s].exists() }) {
+	// A route that has lost its state copies the old source again, so the model would need a new active cluster for a topic
+	// that was deleted after its move.
+	inUse := func(t *topic) bool { return t.on[s].exists() || t.had("deleted-active") && t.on[s.other].exists() }
+	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving || t.active == s && inUse(t) }) {
 		return
 	}
 	if w.racing && w.clients != nil && w.moveIsFinal() { // the running clients move before the model reads the report

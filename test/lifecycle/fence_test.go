@@ -44,5 +44,5 @@ func (t *topic) noteLostFences(s *site, before *replica) {
 // mirror cannot cancel that request. See "Frozen workers" in disaster-recovery.md.
 func (t *topic) passedLostFence(i int, e entry) bool {
 	producerID := t.on[t.active].partition(i).producerIDs[e.offset]
-	return e.generation < t.generation && slices.Contains(t.lostFences, fence{t.active, i, producerID})
+	return e.record != nil && e.generation < t.generation && slices.Contains(t.lostFences, fence{t.active, i, producerID})
 }

@@ -119,6 +119,7 @@ func generateAll(first, last uint64) (all []namedScenario) {
 		s := withRules(withDataOptions(generate(seed), seed), seed)
 		s = withMistakes(s, seed)
 		s = withWaves(s, seed)
+		s = withDeletion(s, seed)
 		s = withRepetitions(s, seed)
 		s = withSchemas(s, seed)
 		s = withinAssumptions(s, seed)

@@ -252,7 +252,7 @@ func (w *world) hasActiveTopic(s *site) bool {
 	return slices.ContainsFunc(w.topics, func(t *topic) bool { return t.isActiveOn(s) })
 }
 
-// isActiveOn includes a deleted topic, because the route expects it to return until the operator removes it.
+// isActiveOn includes a deleted topic, because the route has it until discovery has noticed the deletion.
 func (t *topic) isActiveOn(s *site) bool {
 	return t.active == s && (t.on[s].exists() || t.had("deleted") && !t.removed)
 }

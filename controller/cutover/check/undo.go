@@ -21,21 +21,30 @@ func Resumable(measured *gaps.Measurement, writers map[string]route.ID) (found f
 		if id := writers[measured.Topics[name].Target]; id.Direction == route.Reverse { // no client would read the copies
 			found.AddTopic(finding.Fails.On(status.StandbyOfOtherRoute).AboutRoute(id), name, "")
 		}
-		if measured.Promoted[name] == nil || measured.SourceRecreated(name) {
-			found.AddTopic(finding.Fails.On(status.TopicRecreated), name, "on {source}")
+		switch recreated := finding.Fails.On(status.TopicRecreated); {
+		case deletedOnSource(measured, name): // the applications may also have deleted it because they have moved
+			recreated.Case = status.CaseSourceMissing
+			found.AddTopic(recreated.UnlessAccepted(), name, "deleted on {source}")
+		case measured.Promoted[name] == nil || measured.SourceRecreated(name):
+			found.AddTopic(recreated, name, "on {source}")
 		}
 	}
 	for _, p := range measured.Partitions {
-		if !measured.Filled || !hasCopies(measured, p) {
+		at, compared := measured.Boundaries[p]
+		if !measured.Filled || !compared || !hasCopies(measured, p) {
 			continue
 		}
-		at := measured.Boundaries[p]
 		seed := at.UndoSeed(measured.Target.Of(measured.TargetOf(p)).End)
 		if shifts := seedShifts(&seed, measured.Source.Of(p).Start); shifts != "" {
 			found.AddPartition(finding.Warns.On(status.OffsetsDiffer), p, shifts)
 		}
 	}
 	return found
+}
+
+// deletedOnSource reports whether the source lacks a promoted topic. An undo leaves its copy as it is.
+func deletedOnSource(measured *gaps.Measurement, name string) bool {
+	return measured.Promoted[name] != nil && measured.Source.Missing(route.Partition{Topic: name})
 }
 
 // hasCopies reports whether the target still has the topic to which a partition was mirrored.
@@ -68,7 +77,7 @@ func AfterCopies(measured *gaps.Measurement) map[route.Partition]logscan.Range {
 func Unwritten(measured *gaps.Measurement, written map[route.Partition]route.Offset) (found finding.Set) {
 	for _, name := range measured.Names() {
 		for _, to := range measured.Target.Partitions(measured.Topics[name].Target) {
-			if first, isWritten := written[to]; isWritten {
+			if first, isWritten := written[to]; isWritten && !deletedOnSource(measured, name) {
 				p := route.Partition{Topic: name, Partition: to.Partition}
 				found.AddPartition(finding.Fails.On(status.TargetWritten), p, fmt.Sprintf("from offset %d", first))
 			}
@@ -89,6 +98,8 @@ func DecideUndo(
 	for _, name := range measured.Names() {
 		decision := Decision{Topic: name, Action: Continues, Reason: "no application has written to it on {target}"}
 		switch {
+		case deletedOnSource(measured, name):
+			decision.Reason = "it was deleted on {source}, so its copy stays"
 		case writtenTopics[measured.Topics[name].Target]:
 			decision = mustRebuild(name, status.TargetWritten, "applications have written to it on {target}")
 		case measured.Promoted[name] != nil && measured.SourceRecreated(name):
