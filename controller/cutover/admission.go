@@ -14,9 +14,7 @@ import (
 
 // admission stores the records of the topics that discovery or an operator adds to a direction.
 type admission struct {
-	own        direction
-	opposite   func() (other direction, exists bool)
-	directions func() directions
+	pair       *directionPair
 	targetName func(topic string) string
 	observer   *observe.Observer
 	deletions  *deletions
@@ -24,7 +22,7 @@ type admission struct {
 
 // discovered implements Manager.Discovered.
 func (a admission) discovered(ctx context.Context, found []string) (admitted []string, err error) {
-	both := a.directions()
+	both := a.pair.directions()
 	if both.stateMayBeLost() {
 		return nil, nil
 	}
@@ -52,9 +50,9 @@ func (a admission) discovered(ctx context.Context, found []string) (admitted []s
 // withoutRecord returns the topics that belong to this direction.
 func (a admission) withoutRecord(ctx context.Context, both directions, targets map[string]string) ([]string, error) {
 	if both.own.direction == route.Forward {
-		return a.own.newTopics().ofSource(ctx, targets)
+		return a.pair.own.newTopics().ofSource(ctx, targets)
 	}
-	forward, _ := a.opposite()
+	forward, _ := a.pair.opposite()
 	if forward == nil || len(targets) == 0 || !both.expectsNewTopics() {
 		return nil, nil
 	}
@@ -65,7 +63,7 @@ func (a admission) withoutRecord(ctx context.Context, both directions, targets m
 // checkNamed returns an error if an operator adds a topic without a record, whose copy would follow the records that
 // applications have written to the other cluster.
 func (a admission) checkNamed(ctx context.Context, name string) error {
-	both := a.directions()
+	both := a.pair.directions()
 	if both.stateOf(name).Phase != topicstate.None {
 		return nil
 	}
@@ -78,7 +76,7 @@ func (a admission) checkNamed(ctx context.Context, name string) error {
 		}
 		return target.Err
 	}
-	topic, err := a.own.newTopics().describeOne(ctx, name, a.targetName(name))
+	topic, err := a.pair.own.newTopics().describeOne(ctx, name, a.targetName(name))
 	if topic.createdOnTarget && topic.recordsOnTarget {
 		return refusal
 	}
@@ -92,7 +90,7 @@ func (a admission) record(ctx context.Context, topics []string) error {
 		return err
 	}
 
-	both := a.directions()
+	both := a.pair.directions()
 	own := map[string]topicstate.Transition{}
 	copies := map[string]topicstate.Transition{}
 	for _, name := range topics {
@@ -110,7 +108,7 @@ func (a admission) record(ctx context.Context, topics []string) error {
 		}
 	}
 
-	opposite, _ := a.opposite()
+	opposite, _ := a.pair.opposite()
 	switch {
 	case len(copies) == 0:
 	case opposite != nil:
@@ -123,5 +121,5 @@ func (a admission) record(ctx context.Context, topics []string) error {
 	case both.own.direction == route.Reverse:
 		return fmt.Errorf("%w: this process does not lead the forward direction", offsets.ErrUnavailable)
 	}
-	return a.own.store(ctx, own)
+	return a.pair.own.store(ctx, own)
 }

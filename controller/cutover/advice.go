@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -27,16 +28,15 @@ type advice struct {
 }
 
 // adviceFor returns Plan.Next.
-func adviceFor(env *environment, data *planData) string {
-	both := env.directions()
+func adviceFor(data *planData, both directions, view *gateways.View) string {
 	used := data.procedure()
 	next := &advice{
 		source:      data.Source,
 		target:      data.Target,
-		id:          env.Route.ID(),
+		id:          route.ID{Name: data.Route, Direction: data.Direction},
 		switched:    data.movesClients(),
 		omitted:     data.omittedGateways(),
-		hasGateways: len(env.registry.View().Instances) > 0,
+		hasGateways: len(view.Instances) > 0,
 		paused:      both.own.paused(),
 		incomplete:  slices.ContainsFunc(data.Partitions, func(p Partition) bool { return p.Missing != p.InGaps }),
 	}

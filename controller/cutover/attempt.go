@@ -66,22 +66,22 @@ type memory struct {
 	compacted map[route.Partition]finding.Set // check.CompactedRecords, if the plan has started without a comparison
 }
 
-func newMemory(env *environment, data *planData) *memory {
-	standby, _ := rebuildClusters(env, !data.procedure().Reverses)
+func (s *steps) newMemory(data *planData) *memory {
+	standby, _ := s.tools.rebuildClusters(!data.procedure().Reverses)
 	return &memory{
 		growth:       cmp.Or(data.growth, &observe.Growth{}),
 		firstSeen:    map[string]time.Time{},
 		transactions: openTransactions{aborted: map[string][]string{}},
 		held:         heldLogs{},
 		compacted:    map[route.Partition]finding.Set{},
-		replacer:     newTopicReplacer(env.cfg, standby),
+		replacer:     newTopicReplacer(standby),
 	}
 }
 
-func newAttempt(env *environment, at *plan.Attempt[planData], remembered *memory) *attempt {
-	try := &attempt{Attempt: at, data: &at.Plan.Data, procedure: at.Plan.Data.procedure(), memory: remembered}
+func (s *steps) newAttempt(at *plan.Attempt[planData], remembered *memory) *attempt {
+	try := &attempt{Attempt: at, data: &at.Plan.Data, procedure: s.procedureOf(&at.Plan.Data), memory: remembered}
 	if try.data.Kind.HasDestination() { // a rebuild must not delete records because their gap is ignored
-		try.ignored = env.Ignored()
+		try.ignored = s.ignored()
 	}
 	return try
 }

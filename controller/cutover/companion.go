@@ -44,14 +44,23 @@ func companionProblems(both directions) []status.Condition {
 	return problems
 }
 
+// companionChecker waits for the companion, and previews what it will do.
+type companionChecker struct {
+	readTimeout time.Duration
+	companion   companion.Companion
+	ignored     func() []status.Ignore
+
+	usage usageReporter
+}
+
 // checkCompanion makes a promote wait until the companion has everything that the observed records need. It must
 // follow the observation of the logs, because a producer registers a schema before it writes the record.
-func checkCompanion(ctx context.Context, env *environment, try *attempt) error {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout(env, try))
+func (c *companionChecker) checkCompanion(ctx context.Context, try *attempt) error {
+	ctx, cancel := context.WithTimeout(ctx, c.catchUpTimeout(try))
 	defer cancel()
 
-	conditions := slices.DeleteFunc(env.Companion.CatchUp(ctx, !try.started()), func(c status.Condition) bool {
-		return status.Ignored(env.Ignored(), c)
+	conditions := slices.DeleteFunc(c.companion.CatchUp(ctx, !try.started()), func(found status.Condition) bool {
+		return status.Ignored(c.ignored(), found)
 	})
 	try.add(check.Limits(try.undelayed(), conditions, try.data.WholeRoute))
 	return nil
@@ -60,39 +69,39 @@ func checkCompanion(ctx context.Context, env *environment, try *attempt) error {
 // shortCatchUpTimeout applies if the operator has accepted that the companion may not catch up.
 const shortCatchUpTimeout = time.Second
 
-func catchUpTimeout(env *environment, try *attempt) time.Duration {
+func (c *companionChecker) catchUpTimeout(try *attempt) time.Duration {
 	switch {
 	case try.accepts(status.SchemasNotCompared):
 		return shortCatchUpTimeout
 	case !try.started() || try.held != nil: // paused clients must not wait long
-		return env.cfg.ReadTimeout
+		return c.readTimeout
 	}
 	// A large registry needs longer, and each attempt starts again. The later steps need some of the plan's time too.
-	return max(env.cfg.ReadTimeout, min(time.Until(try.Plan.Deadline), plan.AttemptTimeout)/2)
+	return max(c.readTimeout, min(time.Until(try.Plan.Deadline), plan.AttemptTimeout)/2)
 }
 
 // flushCompanion gives the companion a last chance in a failover whose source still responds. The dry run has reported
 // the limits already.
-func flushCompanion(ctx context.Context, env *environment, try *attempt) error {
+func (c *companionChecker) flushCompanion(ctx context.Context, try *attempt) error {
 	if try.started() && try.data.WithSource {
-		ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+		ctx, cancel := context.WithTimeout(ctx, c.readTimeout)
 		defer cancel()
-		env.Companion.CatchUp(ctx, false)
+		c.companion.CatchUp(ctx, false)
 	}
 	return nil
 }
 
 // previewCompanion adds to a dry run what the cutover means for the companion.
-func previewCompanion(ctx context.Context, env *environment, try *attempt) {
+func (c *companionChecker) previewCompanion(ctx context.Context, try *attempt) {
 	used := try.procedure
 	if used.Move == (gateways.Move{}) && !used.Reverses { // no application and no standby changes its cluster
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.readTimeout)
 	defer cancel()
 
-	outcome := env.Companion.Preview(ctx, companion.Move{
-		After:    usageAfter(env, try.data),
+	outcome := c.companion.Preview(ctx, companion.Move{
+		After:    c.usage.usageAfter(try.data),
 		Reverses: used.Reverses,
 		Forced:   used.Move.Forced,
 		Switches: try.data.movesClients(),

@@ -11,42 +11,54 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
+// consumerChecker has the check of a failback for consumers on the old source.
+type consumerChecker struct {
+	route     route.Route
+	ignored   func() []status.Ignore
+	consumers *consumerWatcher
+}
+
 // checkConsumers keeps a failback from copying records to consumers that still run on the old source. A promote with
 // --reverse does not call it, because the members that have just stopped or switched are still listed there.
-func checkConsumers(ctx context.Context, env *environment, try *attempt) error {
+func (c *consumerChecker) checkConsumers(ctx context.Context, try *attempt) error {
 	observed := try.undelayed()
-	overlaps, err := env.consumers.findInPromoted(ctx, observed.Topics)
+	overlaps, err := c.consumers.findInPromoted(ctx, observed.Topics)
 	overlaps = slices.DeleteFunc(overlaps, func(o groupsync.Overlap) bool { return !observed.Selects(o.Standby) })
-	try.add(check.OneCluster(overlaps, err, env.Route.Source, env.Ignored()))
+	try.add(check.OneCluster(overlaps, err, c.route.Source, c.ignored()))
 	return nil
 }
 
 // consumerWatcher finds the groups that run on both clusters of a direction, for the status and for failbacks. It is safe
 // for concurrent use.
 type consumerWatcher struct {
-	env *environment
+	route  route.Route
+	groups groupSync
+	own    direction
 	// The standby of a mirrored topic is the target, and that of a promoted topic is the source.
 	mirrored, promoted overlapWatch
 }
 
-func newConsumerWatcher(env *environment, synced func(group string) bool) *consumerWatcher {
+func newConsumerWatcher(deps *Deps, own direction) *consumerWatcher {
 	return &consumerWatcher{
-		env:      env,
-		mirrored: overlapWatch{active: env.Source, standby: env.Target, synced: synced},
-		promoted: overlapWatch{active: env.Target, standby: env.Source, synced: synced},
+		route:    deps.Route,
+		groups:   groupSync{deps.Groups},
+		own:      own,
+		mirrored: overlapWatch{active: deps.Source, standby: deps.Target, synced: deps.SyncsGroup},
+		promoted: overlapWatch{active: deps.Target, standby: deps.Source, synced: deps.SyncsGroup},
 	}
 }
 
 // refresh updates the conditions. Other conditions report a cluster that cannot be read.
 func (w *consumerWatcher) refresh(ctx context.Context) {
-	own := w.env.own.snapshot()
+	own := w.own.snapshot()
 	var copies []groupsync.Copy
 	for name, topic := range own.mirrored {
 		afterCutover := own.Returned[name] != nil
-		if own.Promoted[name] == nil && (afterCutover || w.env.syncsGroups()) {
+		if own.Promoted[name] == nil && (afterCutover || w.groups.enabled()) {
 			copies = append(copies, groupsync.Copy{Active: name, Standby: topic.Target, AfterCutover: afterCutover})
 		}
 	}
@@ -58,7 +70,7 @@ func (w *consumerWatcher) refresh(ctx context.Context) {
 func (w *consumerWatcher) findInPromoted(
 	ctx context.Context, further map[string]observe.Topic,
 ) ([]groupsync.Overlap, error) {
-	own := w.env.own.snapshot()
+	own := w.own.snapshot()
 	topics := maps.Collect(maps.All(further))
 	for name, record := range own.Promoted {
 		if !record.Settled() || own.plans.Busy(name) {
@@ -85,13 +97,13 @@ func (w *consumerWatcher) conditions(own *snapshot) (all []status.Condition) {
 
 	for _, overlap := range w.mirrored.latest() {
 		if own.Promoted[overlap.Active] == nil {
-			add(&overlap, overlap.Active, w.env.Route.Target)
+			add(&overlap, overlap.Active, w.route.Target)
 		}
 	}
 	for _, overlap := range w.promoted.latest() {
 		// No failback needs to follow a planned promote, and until then the old source gets no record to process.
 		if record := own.Promoted[overlap.Standby]; record != nil && !record.Settled() && !record.Planned() {
-			add(&overlap, overlap.Standby, w.env.Route.Source)
+			add(&overlap, overlap.Standby, w.route.Source)
 		}
 	}
 	return all

@@ -72,17 +72,8 @@ func (d planData) omittedGateways() []string {
 	return slices.Concat(d.RemovedGateways, d.ExcludedGateways)
 }
 
-// procedure returns the procedure of the plan. It has no steps if this release does not know it.
-func (d planData) procedure() *procedure {
-	plain := procedureFor(d.Options)
-	switch {
-	case !d.movesClients():
-		return plain
-	case plain.WithGateways != nil:
-		return plain.WithGateways()
-	}
-	return &procedure{}
-}
+// procedure returns the outline of the plan's procedure.
+func (d planData) procedure() *procedure { return outlines.procedureOf(&d) }
 
 // Steps implements plan.Data.
 func (d planData) Steps() (steps []plan.Step) {

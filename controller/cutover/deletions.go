@@ -26,9 +26,7 @@ type deletions struct {
 	events     *events.Log
 	observer   *observe.Observer
 	gaps       *gaps.Table
-	own        direction
-	opposite   func() (other direction, exists bool)
-	directions func() directions
+	pair       *directionPair
 	targetName func(topic string) string
 
 	inUse atomic.Pointer[[]string] // the latest result of findUsedCopies
@@ -40,7 +38,7 @@ func (d *deletions) record(ctx context.Context, manual map[string]bool) (deleted
 	if err != nil {
 		return nil, err
 	}
-	both := d.directions()
+	both := d.pair.directions()
 	topics := map[string]observe.Topic{}
 	for name := range manual {
 		partitions := workers.Of(name)
@@ -121,13 +119,13 @@ func copyOf(cluster *logscan.Snapshot, topic string) topicstate.Copy {
 
 // store changes the opposite direction's copies of the records too, because they outlast the reverse direction.
 func (d *deletions) store(ctx context.Context, next map[string]topicstate.Transition) error {
-	both := d.directions()
+	both := d.pair.directions()
 	copies := topicstate.Copies(next)
 	maps.DeleteFunc(copies, func(_ string, copied topicstate.Transition) bool {
 		return both.copyOf(copied.Target).Phase == topicstate.None
 	})
 
-	switch opposite, _ := d.opposite(); {
+	switch opposite, _ := d.pair.opposite(); {
 	case opposite != nil:
 		if err := opposite.store(ctx, copies); err != nil {
 			return err
@@ -135,7 +133,7 @@ func (d *deletions) store(ctx context.Context, next map[string]topicstate.Transi
 	case d.route.Direction == route.Reverse:
 		return fmt.Errorf("%w: this process does not lead the forward direction", offsets.ErrUnavailable)
 	}
-	return d.own.store(ctx, next)
+	return d.pair.own.store(ctx, next)
 }
 
 func (d *deletions) announce(name string, uncopied []offsets.Gap) {
@@ -153,7 +151,7 @@ func (d *deletions) announce(name string, uncopied []offsets.Gap) {
 // prepareReturn lets the deleted topics among some topics start like new ones, if the target has no earlier copy of them.
 // Otherwise the workers append the new topic to its old copy, as route.on.recreated says.
 func (d *deletions) prepareReturn(ctx context.Context, names []string) error {
-	both := d.directions()
+	both := d.pair.directions()
 	topics := map[string]observe.Topic{}
 	for _, name := range names {
 		if both.stateOf(name).Phase == topicstate.Deleted {
@@ -183,7 +181,7 @@ func (d *deletions) prepareReturn(ctx context.Context, names []string) error {
 	if len(seeds) == 0 {
 		return nil
 	}
-	if err := d.own.storeCheckpoints(ctx, seeds, replaced); err != nil {
+	if err := d.pair.own.storeCheckpoints(ctx, seeds, replaced); err != nil {
 		return err
 	}
 	return d.gaps.Change(ctx, slices.Collect(maps.Keys(replaced)), func(string, []offsets.Gap) []offsets.Gap { return nil })
@@ -192,7 +190,7 @@ func (d *deletions) prepareReturn(ctx context.Context, names []string) error {
 // findUsedCopies looks for the topics that the target has deleted, and that applications have since written or created on the
 // source. Only an operator can tell that from a stray write to an old copy, so no direction adds such a topic by itself.
 func (d *deletions) findUsedCopies(ctx context.Context) {
-	deleted := d.directions().deletedOn(topicstate.Target)
+	deleted := d.pair.directions().deletedOn(topicstate.Target)
 	if len(deleted) == 0 {
 		d.inUse.Store(nil)
 		return
@@ -213,7 +211,7 @@ func (d *deletions) findUsedCopies(ctx context.Context) {
 
 // claims reports whether `causeway topics add` must give a topic that the target has deleted to this direction.
 func (d *deletions) claims(name string) bool {
-	both := d.directions()
+	both := d.pair.directions()
 	if !both.stateOf(name).Is(topicstate.Target, topicstate.Deleted) || both.own.mirrorsNothing() {
 		return false
 	}

@@ -250,16 +250,16 @@ type Deps struct {
 	UnboundTarget *wire.Client
 }
 
-// loadedOpposite implements environment.opposite.
+// loadedOpposite implements directionPair.opposite.
 func (d *Deps) loadedOpposite() (other direction, exists bool) {
 	manager, exists := d.Opposite.Manager()
 	if current := manager.loaded(); current != nil {
-		return current.env.own, exists
+		return current.own, exists
 	}
 	return nil, exists
 }
 
-// awaitOpposite implements environment.awaitOpposite.
+// awaitOpposite implements directionPair.awaitOpposite.
 func (d *Deps) awaitOpposite(ctx context.Context) (direction, error) {
 	manager, _ := d.Opposite.Manager()
 	if manager.active() == nil { // its term begins shortly after it has started
@@ -270,10 +270,10 @@ func (d *Deps) awaitOpposite(ctx context.Context) (direction, error) {
 	if err != nil {
 		return nil, err
 	}
-	return current.env.own, nil
+	return current.own, nil
 }
 
-// forwardHeaders implements environment.addedHeaders. Only the forward direction of a route appends headers.
+// forwardHeaders returns the headers that the route appends to the records of a topic. Only its forward direction does that.
 func (d *Deps) forwardHeaders(topic, target string) []batch.Header {
 	if d.Route.Direction == route.Forward {
 		return d.AddedHeaders(topic)
@@ -282,4 +282,26 @@ func (d *Deps) forwardHeaders(topic, target string) []batch.Header {
 		return forward.deps.AddedHeaders(target)
 	}
 	return nil
+}
+
+// groupSync is Deps.Groups, which may be nil or off.
+type groupSync struct{ GroupSyncer }
+
+// enabled reports whether group sync is on. A reload can change that.
+func (g groupSync) enabled() bool { return g.GroupSyncer != nil && g.Enabled() }
+
+// sync runs a round of group sync. It returns nil if group sync is off.
+func (g groupSync) sync(ctx context.Context, withSource bool) (synced *groupsync.Status, err error) {
+	if g.enabled() {
+		synced, err = g.SyncNow(ctx, groupsync.Request{WithoutSource: !withSource})
+	}
+	return synced, err
+}
+
+// last returns the result of the latest round of group sync, or nil.
+func (g groupSync) last() (synced *groupsync.Status) {
+	if g.enabled() {
+		synced, _ = g.Status() // it fails only outside the term
+	}
+	return synced
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/cutover/standby"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
@@ -76,7 +78,25 @@ type direction interface {
 
 // localDirection is a direction that this process leads.
 type localDirection struct {
-	env       *environment
+	readTimeout time.Duration
+	poll        time.Duration
+	route       route.Route
+	state       Store
+	source      *boundary.Cluster
+	target      *boundary.Cluster
+	selection   Selection
+	assignment  Assignment
+	groups      groupSync
+	configs     ConfigSyncer
+	inventory   Inventory
+	companion   companion.Companion
+	targetName  func(topic string) string
+
+	observer  *observe.Observer
+	comparer  *standby.Comparer
+	records   *topicstate.Store
+	gaps      *gaps.Table
+	finder    *gaps.Finder
 	mirror    observe.Mirror
 	plans     *plan.Store[planData]
 	admission *gateways.Direction
@@ -87,22 +107,22 @@ type localDirection struct {
 
 func (d *localDirection) snapshot() *snapshot {
 	now := &snapshot{
-		direction: d.env.Route.Direction,
-		excluded:  func(topic string) bool { return d.env.Selection.Excluded(topic) },
-		paused:    func() bool { return d.env.Assignment.Paused() },
-		permit:    func(topic, target string) error { return d.env.Selection.Permit(topic, target) },
+		direction: d.route.Direction,
+		excluded:  func(topic string) bool { return d.selection.Excluded(topic) },
+		paused:    func() bool { return d.assignment.Paused() },
+		permit:    func(topic, target string) error { return d.selection.Permit(topic, target) },
 
-		targetName:        d.env.TargetName,
-		companionProblems: func() []status.Condition { return d.env.Companion.Problems() },
+		targetName:        d.targetName,
+		companionProblems: func() []status.Condition { return d.companion.Problems() },
 	}
 	// The plans must not change in between. A topic could otherwise appear as neither promoted nor part of a plan.
 	for now.plans != d.plans.List() {
 		now.plans = d.plans.List()
-		now.Table = d.env.promotions.Table()
+		now.Table = d.records.Table()
 	}
-	now.gaps = d.env.gaps.Known() // after the promotions, because a gap is stored before them
-	now.mirrored, now.mirroredKnown = d.env.observer.LastTopics()
-	now.copyOnly = d.env.Selection.CopyOnly()
+	now.gaps = d.gaps.Known() // after the promotions, because a gap is stored before them
+	now.mirrored, now.mirroredKnown = d.observer.LastTopics()
+	now.copyOnly = d.selection.CopyOnly()
 	return now
 }
 
@@ -115,20 +135,20 @@ func (d *localDirection) listing() *listing { return d.listed }
 func (d *localDirection) promoteLock() *backoff.Mutex { return &d.promoting }
 
 func (d *localDirection) requestedTopics() offsets.Table[bool] {
-	return offsets.Table[bool]{Store: d.env.Store, Name: "requested-topics"}
+	return offsets.Table[bool]{Store: d.state, Name: "requested-topics"}
 }
 
 func (d *localDirection) store(ctx context.Context, next map[string]topicstate.Transition) error {
-	return d.env.promotions.Put(ctx, topicstate.Change{Transitions: next})
+	return d.records.Put(ctx, topicstate.Change{Transitions: next})
 }
 
 func (d *localDirection) listTopics(ctx context.Context) error {
-	_, err := d.env.observer.Topics(ctx)
+	_, err := d.observer.Topics(ctx)
 	return err
 }
 
 func (d *localDirection) stop(ctx context.Context, topics []string) error {
-	return d.env.Assignment.Stop(ctx, topics)
+	return d.assignment.Stop(ctx, topics)
 }
 
 // seed replaces the checkpoints of stopped topics. inherited is nil unless the topics come from the opposite direction.
@@ -138,28 +158,28 @@ func (d *localDirection) seed(
 ) error {
 	if inherited != nil {
 		// A cluster may have been replaced since this direction last ran.
-		if err := d.env.Assignment.Rebind(ctx); err != nil {
+		if err := d.assignment.Rebind(ctx); err != nil {
 			return err
 		}
 		replace := func(topic string, _ []offsets.Gap) []offsets.Gap { return inherited[topic] }
-		if err := d.env.gaps.Change(ctx, slices.Sorted(maps.Keys(inherited)), replace); err != nil {
+		if err := d.gaps.Change(ctx, slices.Sorted(maps.Keys(inherited)), replace); err != nil {
 			return err
 		}
-		d.env.Source.SetLeaderEpochs(ctx, seeds)
+		d.source.SetLeaderEpochs(ctx, seeds)
 	}
 
 	topics := map[string]observe.Topic{}
 	for i := range seeds {
 		name := seeds[i].Partition.Topic
-		topics[name] = observe.Topic{Target: d.env.TargetName(name)}
+		topics[name] = observe.Topic{Target: d.targetName(name)}
 		seeds[i].ProducerStart = offsets.NewProducerStart(seeds[i].TargetOffset)
 	}
-	listed := d.env.observer.Target(ctx, observe.TargetsOf(topics)...)
+	listed := d.observer.Target(ctx, observe.TargetsOf(topics)...)
 	if err := d.storeCheckpoints(ctx, seeds, replaced); err != nil {
 		return err
 	}
 
-	return d.env.promotions.Put(ctx, topicstate.Change{Returned: returnedAt(seeds, topics, listed)})
+	return d.records.Put(ctx, topicstate.Change{Returned: returnedAt(seeds, topics, listed)})
 }
 
 // returnedAt describes the target topics at the seeds, by source topic. A target partition without a seed starts at its
@@ -189,19 +209,17 @@ func returnedAt(
 // storeCheckpoints gives the seeds a new producer ID, because the target may still have the producer state or the fence
 // from the last time that this direction mirrored the topics. A target topic that a rebuild has replaced has neither, so
 // its seeds get the next producer epoch. replaced may be nil.
-func (d *localDirection) storeCheckpoints(
-	ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets,
-) error {
-	id, _, err := d.env.Target.Client.InitProducerID(ctx)
+func (d *localDirection) storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets) error {
+	id, _, err := d.target.Client.InitProducerID(ctx)
 	if err != nil {
-		return fmt.Errorf("allocate a producer ID on %s: %w", d.env.Route.Target, err)
+		return fmt.Errorf("allocate a producer ID on %s: %w", d.route.Target, err)
 	}
 	parts := make([]route.Partition, len(seeds))
 	for i := range seeds {
 		parts[i] = seeds[i].Partition
 	}
 
-	stored, unreadable := boundary.LoadEach(ctx, d.env.Store, parts)
+	stored, unreadable := boundary.LoadEach(ctx, d.state, parts)
 	requests := make([]offsets.BeginRequest, len(seeds))
 	for i, p := range parts {
 		err = unreadable[p]
@@ -219,8 +237,8 @@ func (d *localDirection) storeCheckpoints(
 			}
 		}
 	}
-	if err = d.env.Store.BeginAll(ctx, requests); err != nil {
-		return fmt.Errorf("store the checkpoints for mirroring to %s: %w", d.env.Route.Target, err)
+	if err = d.state.BeginAll(ctx, requests); err != nil {
+		return fmt.Errorf("store the checkpoints for mirroring to %s: %w", d.route.Target, err)
 	}
 	return nil
 }
@@ -229,28 +247,28 @@ func (d *localDirection) storeCheckpoints(
 func (d *localDirection) reclaim(
 	ctx context.Context, names []string, rebuilt map[string]*topicstate.Rebuild,
 ) ([]metasync.Change, error) {
-	if d.env.Configs == nil {
+	if d.configs == nil {
 		return nil, nil
 	}
 	var topics []metasync.Topic
 	for _, name := range names {
-		if target := d.env.TargetName(name); target != "" && d.env.Selection.Permit(name, target) == nil {
+		if target := d.targetName(name); target != "" && d.selection.Permit(name, target) == nil {
 			topics = append(topics, metasync.Topic{Source: name, Target: target, Rebuilt: rebuilt[name] != nil})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.readTimeout)
 	defer cancel()
-	return d.env.Configs.Reclaim(ctx, topics)
+	return d.configs.Reclaim(ctx, topics)
 }
 
 // resume mirrors topics from the checkpoints that seed has stored. Their new state must be stored.
 func (d *localDirection) resume(
 	ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*topicstate.Rebuild,
 ) error {
-	if err := d.env.Assignment.Resume(ctx, partitionCounts); err != nil {
+	if err := d.assignment.Resume(ctx, partitionCounts); err != nil {
 		return err
 	}
-	if err := d.env.promotions.Put(ctx, topicstate.Change{Rebuilds: rebuilt}); err != nil {
+	if err := d.records.Put(ctx, topicstate.Change{Rebuilds: rebuilt}); err != nil {
 		return err
 	}
 	return d.listTopics(ctx)
@@ -258,9 +276,9 @@ func (d *localDirection) resume(
 
 // followTopics limits the wait for the companion, because the clients of gateways may be paused.
 func (d *localDirection) followTopics(ctx context.Context) companion.Outcome {
-	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.readTimeout)
 	defer cancel()
-	return d.env.Companion.Follow(ctx)
+	return d.companion.Follow(ctx)
 }
 
 func (d *localDirection) retire(ctx context.Context, topics []string) error {
@@ -270,7 +288,7 @@ func (d *localDirection) retire(ctx context.Context, topics []string) error {
 	if err := d.endRebuilds(ctx, topics); err != nil {
 		return err
 	}
-	if err := d.env.gaps.Accept(ctx, topics, func(*offsets.Gap) bool { return true }); err != nil {
+	if err := d.gaps.Accept(ctx, topics, func(*offsets.Gap) bool { return true }); err != nil {
 		return err
 	}
 	return d.listTopics(ctx)
@@ -278,7 +296,7 @@ func (d *localDirection) retire(ctx context.Context, topics []string) error {
 
 // endRebuilds removes the stored rebuilds of some topics. A topic with an interrupted rebuild counts as mirrored.
 func (d *localDirection) endRebuilds(ctx context.Context, topics []string) error {
-	return d.env.promotions.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
+	return d.records.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
 		ended := map[string]*topicstate.Rebuild{}
 		for _, name := range topics {
 			if now.RebuildOf(name) != nil {
@@ -294,18 +312,18 @@ func (d *localDirection) endRebuilds(ctx context.Context, topics []string) error
 func (d *localDirection) refreshVerdict(ctx context.Context, resumed map[string]int32) {
 	d.awaitStarted(ctx, resumed)
 
-	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.readTimeout)
 	defer cancel()
 	_ = d.mirror.Discover(ctx)
-	if d.env.syncsGroups() {
-		_, _ = d.env.Groups.SyncNow(ctx, groupsync.Request{})
+	if d.groups.enabled() {
+		_, _ = d.groups.SyncNow(ctx, groupsync.Request{})
 	}
-	if d.env.Inventory != nil {
-		_ = d.env.Inventory.Refresh(ctx)
+	if d.inventory != nil {
+		_ = d.inventory.Refresh(ctx)
 	}
-	d.env.comparer.Refresh(ctx)
-	if len(d.env.Companion.Problems()) == 0 { // otherwise the plan has already waited for it without success
-		d.env.Companion.CatchUp(ctx, false)
+	d.comparer.Refresh(ctx)
+	if len(d.companion.Problems()) == 0 { // otherwise the plan has already waited for it without success
+		d.companion.CatchUp(ctx, false)
 	}
 }
 
@@ -315,7 +333,7 @@ func (d *localDirection) awaitStarted(ctx context.Context, partitionCounts map[s
 	if len(partitionCounts) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.readTimeout)
 	defer cancel()
 	starting := func(p *status.Partition) bool { return partitionCounts[p.Topic] > 0 && p.State == status.StateStarting }
 	for ctx.Err() == nil {
@@ -323,7 +341,7 @@ func (d *localDirection) awaitStarted(ctx context.Context, partitionCounts map[s
 		if err != nil || !slices.ContainsFunc(verdict.Partitions, starting) {
 			return
 		}
-		backoff.Sleep(ctx, d.env.cfg.Poll)
+		backoff.Sleep(ctx, d.poll)
 	}
 }
 
@@ -334,13 +352,13 @@ func (d *localDirection) importPlans(ctx context.Context, plans []*storedPlan) e
 // seal fails until the workers have stopped some topics, and then seals their checkpoints. A fence would be useless,
 // because Kafka forgets it together with a deleted topic. The seal at least keeps a late worker from starting again.
 func (d *localDirection) seal(ctx context.Context, topics []string, parts []route.Partition) error {
-	if err := d.env.Assignment.Rebind(ctx); err != nil {
+	if err := d.assignment.Rebind(ctx); err != nil {
 		return err
 	}
-	if err := d.env.Assignment.Stopped(ctx, topics); err != nil {
+	if err := d.assignment.Stopped(ctx, topics); err != nil {
 		return err
 	}
-	sealed, _ := boundary.Seal(ctx, d.env.Store, parts)
+	sealed, _ := boundary.Seal(ctx, d.state, parts)
 	if err := d.listTopics(ctx); err != nil {
 		return err
 	}
@@ -356,24 +374,24 @@ func (d *localDirection) seal(ctx context.Context, topics []string, parts []rout
 func (d *localDirection) recordForeign(
 	ctx context.Context, target *boundary.Cluster, listed *logscan.Snapshot, parts map[route.Partition]route.Partition,
 ) (map[route.Partition]error, error) {
-	found, failed, err := d.env.finder.FindForeign(ctx, target, listed, parts)
+	found, failed, err := d.finder.FindForeign(ctx, target, listed, parts)
 	if err != nil {
 		return nil, err
 	}
-	return failed, d.env.gaps.Add(ctx, found)
+	return failed, d.gaps.Add(ctx, found)
 }
 
 // topicRecords returns what config sync has stored about the target topics.
 func (d *localDirection) topicRecords() offsets.Table[topicconfig.Record] {
-	return topicconfig.Records(d.env.Store)
+	return topicconfig.Records(d.state)
 }
 
 // recordHandler returns the filter and the transform of a source topic, or nil.
 func (d *localDirection) recordHandler(topic string) (handle func(*batch.Record) (batch.Verdict, error), fingerprint string) {
-	if d.env.Source.Records == nil {
+	if d.source.Records == nil {
 		return nil, ""
 	}
-	return d.env.Source.Records(topic), d.env.Source.Fingerprint(topic)
+	return d.source.Records(topic), d.source.Fingerprint(topic)
 }
 
 // findCopies implements rebuildOwner.mirrored for topics that the direction mirrors. It omits a partition whose checkpoint
@@ -388,16 +406,16 @@ func (d *localDirection) findCopies(
 		}
 	}
 	all := map[route.Partition]copyscan.Mirrored{}
-	foreign, failed, err := d.env.finder.FindForeign(ctx, target, rebuild.Standby, parts)
+	foreign, failed, err := d.finder.FindForeign(ctx, target, rebuild.Standby, parts)
 	if err != nil || len(parts) == 0 {
 		return all, err
 	}
 
 	// The logs are listed after the checkpoints, so that a running worker does not look like a truncation.
-	stored, _ := boundary.LoadEach(ctx, d.env.Store, slices.Collect(maps.Keys(parts)))
-	active := d.env.observer.Source(ctx, rebuild.ActiveNames(rebuild.Names())...)
-	standby := logscan.Describe(ctx, target.Client, rebuild.StandbyNames(rebuild.Names()), d.env.cfg.ReadTimeout)
-	intact, unread := d.env.Source.IntactUntil(ctx, stored) // the worker of a paused partition notices no divergence
+	stored, _ := boundary.LoadEach(ctx, d.state, slices.Collect(maps.Keys(parts)))
+	active := d.observer.Source(ctx, rebuild.ActiveNames(rebuild.Names())...)
+	standby := logscan.Describe(ctx, target.Client, rebuild.StandbyNames(rebuild.Names()), d.readTimeout)
+	intact, unread := d.source.IntactUntil(ctx, stored) // the worker of a paused partition notices no divergence
 	for p, checkpoint := range stored {
 		to := parts[p]
 		if err = cmp.Or(failed[p], unread[p], active.Err, active.Offline(p), standby.Err, standby.Offline(to)); err != nil {
@@ -421,7 +439,7 @@ func (d *localDirection) findCopies(
 			end = min(end, checkpoint.Translate(intact[p]).Offset)
 		}
 		copies := copyscan.NewMirrored(&checkpoint, active.Of(p).Start, active.Of(p).End, end)
-		part := boundary.CutPartition{Checkpoint: checkpoint, Target: to, Returned: d.env.promotions.Table().Returned[p.Topic]}
+		part := boundary.CutPartition{Checkpoint: checkpoint, Target: to, Returned: d.records.Table().Returned[p.Topic]}
 		isForeign := part.UnreportedForeign(rebuild.Standby.Of(to).Start)
 		copies.ExceptBatch = func(b batch.Batch) bool { return isForeign(b) || elected && part.FollowsCheckpoint(b) }
 		copies.Except = append(copies.Except, foreign[p.Topic]...)

@@ -14,16 +14,16 @@ import (
 
 // addNewTopics extends a promotion by the selected topics that were created while it was waiting. The applications of
 // these topics move too, and the topics would otherwise be neither drained nor promoted.
-func addNewTopics(ctx context.Context, env *environment, try *attempt) error {
+func (s *topicSelector) addNewTopics(ctx context.Context, try *attempt) error {
 	if !try.procedure.Move.Forced {
-		try.discoveryErr = discoverFor(ctx, env, try.data.Patterns)
+		try.discoveryErr = s.discoverFor(ctx, try.data.Patterns)
 	}
-	mirrored, err := env.observer.Topics(ctx)
+	mirrored, err := s.observer.Topics(ctx)
 	if err != nil {
 		return err
 	}
 
-	own := env.own.snapshot()
+	own := s.own.snapshot()
 	// The names of the request are included, so that each pattern still matches a topic.
 	known := slices.Concat(try.Plan.Topics, slices.Collect(maps.Keys(own.Promoted)), slices.Collect(maps.Keys(mirrored)))
 	names, err := match(try.data.Patterns, known)
@@ -44,8 +44,8 @@ func addNewTopics(ctx context.Context, env *environment, try *attempt) error {
 }
 
 // discoverFor runs discovery. It returns the error only if the patterns of a request may select a new topic.
-func discoverFor(ctx context.Context, env *environment, patterns []string) error {
-	err := env.observer.Discover(ctx)
+func (s *topicSelector) discoverFor(ctx context.Context, patterns []string) error {
+	err := s.observer.Discover(ctx)
 	if onlyNames := len(patterns) > 0 && len(selection.Literals(patterns)) == len(patterns); onlyNames {
 		return nil
 	}
@@ -53,7 +53,7 @@ func discoverFor(ctx context.Context, env *environment, patterns []string) error
 }
 
 // checkDiscovered makes a promote wait until the source is known to have no further topic that the plan selects.
-func checkDiscovered(_ context.Context, _ *environment, try *attempt) error {
+func checkDiscovered(_ context.Context, try *attempt) error {
 	if try.discoveryErr != nil {
 		try.found.Add(finding.Waits.On(status.DiscoveryFailed).UnlessAccepted(), try.discoveryErr.Error())
 	}

@@ -15,12 +15,13 @@
 //	undo.go       the end of a promotion whose clients have stayed on the source
 //	retire.go     giving up the old source, also as a standby
 //
-// procedure.go defines a step. To add one, write it in the procedure's file, and list it in every variant. A promote
-// has four: with and without --reverse, in promote.go and in switch.go. In switch.go, wrap it in beforeSwitch if it
-// precedes the commit of the switch.
+// procedure.go defines a step. Its functions are methods of a small type, whose fields are all that the step uses. steps.go
+// builds these types. To add a step, write it in the procedure's file, and list it in every variant. A promote has four:
+// with and without --reverse, in promote.go and in switch.go. In switch.go, wrap it in beforeSwitch if it precedes the
+// commit of the switch.
 //
 // A step changes the state of a topic with a transition of package topicstate. admission.go and newtopics.go do that for
-// new topics, and listing.go derives from the states which directions run.
+// new topics, and deletions.go for deleted ones. listing.go derives from the states which directions run.
 //
 // Package destination chooses the direction for a request. The request passes through selection.go, which selects the
 // topics and recognizes a repeated request, and start.go, which runs the dry run. Package plan then stores the plan and

@@ -20,15 +20,19 @@ import (
 
 // driver connects the procedures with the engine. It implements plan.Driver.
 type driver struct {
-	log   hclog.Logger
-	env   *environment
-	plans *plan.Store[planData]
-	ended chan struct{} // signals the end of a plan
+	log         hclog.Logger
+	readTimeout time.Duration
+	readOnly    bool
+	steps       *steps
+	pair        *directionPair
+	registry    *gateways.Registry
+	plans       *plan.Store[planData]
+	ended       chan struct{} // signals the end of a plan
 }
 
 // Begin implements plan.Driver.
 func (d *driver) Begin(p *storedPlan) plan.Execution[planData] {
-	return &execution{driver: d, id: p.ID, memory: newMemory(d.env, &p.Data)}
+	return &execution{driver: d, id: p.ID, memory: d.steps.newMemory(&p.Data)}
 }
 
 // Ending implements plan.Driver. A plan that moves clients may end only after the registry has aborted its hold.
@@ -37,7 +41,7 @@ func (d *driver) Ending(ctx context.Context, old, next *storedPlan) error {
 	if !slices.ContainsFunc(old.ActiveSteps(), beforeSwitch) {
 		return nil
 	}
-	err := d.env.registry.Abort(ctx, old.Data.Generation, gateways.Abort{
+	err := d.registry.Abort(ctx, old.Data.Generation, gateways.Abort{
 		Plan:     old.ID,
 		Reason:   "the cutover has ended early",
 		TimedOut: next.Outcome == planstate.TimedOut,
@@ -48,7 +52,7 @@ func (d *driver) Ending(ctx context.Context, old, next *storedPlan) error {
 	if err != nil {
 		return err
 	}
-	holding := old.Data.timeoutPolicy().AwaitResumed(ctx, d.env.registry, clientswitch.PollTimeout)
+	holding := old.Data.timeoutPolicy().AwaitResumed(ctx, d.registry, clientswitch.PollTimeout)
 	next.Warnings = append(next.Warnings, holding.List(next.Data.Context(), finding.Warns, finding.Warns)...)
 	return nil
 }
@@ -56,11 +60,11 @@ func (d *driver) Ending(ctx context.Context, old, next *storedPlan) error {
 // copyPlans adds the finished plans, and one that is about to finish, to the opposite direction. The history of a route
 // then survives the change of its direction.
 func (d *driver) copyPlans(ctx context.Context, last *storedPlan) error {
-	opposite, _ := d.env.opposite()
+	opposite, _ := d.pair.opposite()
 	if opposite == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.readTimeout)
 	defer cancel()
 
 	copies := []*storedPlan{last}
@@ -87,13 +91,12 @@ var errReadOnly = errors.New("the leader has server.read_only, so it does not ex
 
 // Try implements plan.Execution.
 func (e *execution) Try(ctx context.Context, at *plan.Attempt[planData]) plan.Result {
-	env := e.driver.env
-	try := newAttempt(env, at, e.memory)
+	try := e.driver.steps.newAttempt(at, e.memory)
 	current := try.procedure.step(at.Step.Name)
 	run := current.run
 
 	// The registry, not the plan, decides whether a switch happens. The plan follows that decision.
-	switch view := env.registry.View(); {
+	switch view := e.driver.registry.View(); {
 	case !current.BeforeSwitch:
 	case view.Decided(e.id, try.data.Generation):
 		run = try.procedure.AfterCommit
@@ -104,8 +107,8 @@ func (e *execution) Try(ctx context.Context, at *plan.Attempt[planData]) plan.Re
 	}
 
 	result := plan.Result{Err: errReadOnly, Context: try.data.Context()}
-	if !env.cfg.ReadOnly {
-		result.Err = run(ctx, env, try)
+	if !e.driver.readOnly {
+		result.Err = run(ctx, try)
 	}
 	if current.Texts != nil {
 		result.Context.Procedures = current.Texts
@@ -118,7 +121,7 @@ func (e *execution) Try(ctx context.Context, at *plan.Attempt[planData]) plan.Re
 // Storing implements plan.Execution.
 func (e *execution) Storing(ctx context.Context, next *storedPlan) {
 	if len(next.Remaining) < len(next.Topics) {
-		next.Data.Next = adviceFor(e.driver.env, &next.Data)
+		next.Data.Next = adviceFor(&next.Data, e.driver.pair.directions(), e.driver.registry.View())
 	}
 	if next.State == planstate.Running || !next.Data.procedure().Reverses {
 		return
@@ -130,7 +133,7 @@ func (e *execution) Storing(ctx context.Context, next *storedPlan) {
 }
 
 // Urgent implements plan.Execution. It is true while the gateways hold their clients.
-func (e *execution) Urgent() bool { return e.driver.env.registry.View().Phase(e.id) != "" }
+func (e *execution) Urgent() bool { return e.driver.registry.View().Phase(e.id) != "" }
 
 // Close implements plan.Execution.
 func (e *execution) Close() { backoff.Wake(e.driver.ended) }

@@ -13,17 +13,17 @@ import (
 
 // facts implements Manager.Facts.
 func facts(current *leader, assigned []string) (promoted []status.Expected, conditions []status.Condition) {
-	env := current.env
-	both := env.directions()
+	both := current.pair.directions()
 	own := both.own
 	for _, running := range own.plans.Running() {
 		conditions = append(conditions, status.CutoverInProgress.OfRoute(running.ID).From(running.Started))
 	}
-	conditions = slices.Concat(conditions, gapConditions(current, own, assigned), env.inspector.Conditions())
-	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.Table), rebuildConditions(both, assigned))
-	conditions = slices.Concat(conditions, env.consumers.conditions(own), companionProblems(both), current.deletions.conditions())
+	conditions = slices.Concat(conditions, gapConditions(current, own, assigned), current.inspector.Conditions())
+	conditions = slices.Concat(conditions, current.watcher.HangingTransactions(own.Table), rebuildConditions(both, assigned))
+	conditions = slices.Concat(conditions, current.consumers.conditions(own), companionProblems(both))
+	conditions = append(conditions, current.deletions.conditions()...)
 
-	if forward := env.forward(); forward != nil { // the reverse direction may be the only one that is listed
+	if forward := current.pair.forward(); forward != nil { // the reverse direction may be the only one that is listed
 		conditions = append(conditions, forward.newTopics().conditions()...)
 	}
 
@@ -33,7 +33,7 @@ func facts(current *leader, assigned []string) (promoted []status.Expected, cond
 		if _, stopping := slices.BinarySearch(assigned, promotion.Topic); stopping {
 			continue
 		}
-		outcome := outcomeOf(&promotion, both, env.Route)
+		outcome := outcomeOf(&promotion, both, current.route)
 		outcomes = append(outcomes, outcome)
 		topics[outcome.Code] = append(topics[outcome.Code], promotion.Topic)
 		if outcome.Code != status.FailedBack {
@@ -61,7 +61,7 @@ func facts(current *leader, assigned []string) (promoted []status.Expected, cond
 // A retired topic has no gap conditions, because the operator has given up the old source. The dry run of a failback or an
 // undo still stores the gaps that it finds there, and a dry run must not make the route unhealthy.
 func gapConditions(current *leader, own *snapshot, assigned []string) []status.Condition {
-	return slices.DeleteFunc(current.env.watcher.Conditions(own.Table), func(c status.Condition) bool {
+	return slices.DeleteFunc(current.watcher.Conditions(own.Table), func(c status.Condition) bool {
 		name := c.Subjects[0]
 		if record := own.Promoted[name]; record != nil {
 			return record.Phase == topicstate.Retired
@@ -71,14 +71,14 @@ func gapConditions(current *leader, own *snapshot, assigned []string) []status.C
 }
 
 // notInOtherRoutes implements gaps.Deps.NotInOtherRoutes.
-func notInOtherRoutes(env *environment, topics []string) []string {
-	writers := env.Topology.Others().Writers
+func notInOtherRoutes(deps *Deps, current direction, topics []string) []string {
+	writers := deps.Opposite.Others().Writers
 	if len(writers) == 0 {
 		return topics
 	}
-	own := env.own.snapshot()
+	own := current.snapshot()
 	return slices.DeleteFunc(topics, func(name string) bool {
-		return own.removed(name) && writers[env.TargetName(name)].Name != ""
+		return own.removed(name) && writers[deps.TargetName(name)].Name != ""
 	})
 }
 

@@ -24,23 +24,29 @@ import (
 // then differ from the target, the topic is rebuilt instead (docs/adr/048-one-repair.md).
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe.
-func failback() *procedure {
+func (s *steps) failback() *procedure {
 	const mayBeDeleted = "the topics to rebuild may be deleted on {source}, and the topics may not be mirrored until you run " +
 		"the command again"
 	return &procedure{
 		Steps: []step{
 			// Starts the opposite direction without topics. The next leader finds that it exists.
-			prepareStep(),
+			s.starter.prepareStep(),
 			// Compares both logs, decides for each topic, and waits until the stranded tails have stopped growing. It
 			// stores only what it measures. The next leader compares the logs again.
 			{
 				Name:        "check",
 				Description: "Check that {source} is intact and is no longer written",
 				IfStopped:   NothingChanged,
-				Observe:     anySource(observePromoted),
+				Observe:     anySource(s.reader.observePromoted),
 				Checks: []stepFunc{
-					pure(check.Reachable), pure(check.Leaders), checkConsumers, measureTails, decideTopics,
-					checkReversal, checkReplaceable, checkTailsQuiet,
+					pure(check.Reachable),
+					pure(check.Leaders),
+					s.consumerChecker.checkConsumers,
+					s.reverser.measureTails,
+					s.sourceReplacer.decideTopics,
+					s.reverser.checkReversal,
+					s.sourceReplacer.checkReplaceable,
+					s.reverser.checkTailsQuiet,
 				},
 			},
 			// Compares a topic, stores its settings, deletes it, and creates it. Each attempt starts from what the clusters
@@ -50,8 +56,8 @@ func failback() *procedure {
 				Name:        "delete",
 				Description: "Compare the topics to rebuild, if any, delete them on {source}, and create them again",
 				IfStopped:   mayBeDeleted,
-				Do:          replacePromoted,
-				Preview:     previewDeletion,
+				Do:          s.sourceReplacer.replacePromoted,
+				Preview:     s.sourceReplacer.previewDeletion,
 			},
 			// Gives the opposite direction its checkpoints and the known gaps. The topics are not assigned to it yet, so the
 			// next leader can replace both. This is the last step that can time out.
@@ -59,19 +65,24 @@ func failback() *procedure {
 				Name:        "offsets",
 				Description: seedDescription,
 				IfStopped:   mayBeDeleted,
-				Observe:     withOpposite(anySource(observePromoted)),
+				Observe:     s.starter.withOpposite(anySource(s.reader.observePromoted)),
 				Rechecks: []stepFunc{
-					pure(check.Reachable), pure(check.Leaders), measureTails, checkReversal, checkReplaceable, checkTailsQuiet,
+					pure(check.Reachable),
+					pure(check.Leaders),
+					s.reverser.measureTails,
+					s.reverser.checkReversal,
+					s.sourceReplacer.checkReplaceable,
+					s.reverser.checkTailsQuiet,
 				},
-				Do: seedIfEmpty,
+				Do: s.sourceReplacer.seedIfEmpty,
 			},
 			// Stores the failback, and then assigns the topics to the opposite direction. The next leader changes no
 			// checkpoint, and leaves out a topic that the opposite direction has promoted in the meantime.
-			startOppositeStep(),
+			s.starter.startOppositeStep(),
 		},
 		Select:      selector{Promoted: chooseForFailback, KeepsRetired: true, ReadsOpposite: true},
-		Observe:     anySource(observePromoted),
-		CheckRoutes: checkOpposite,
+		Observe:     anySource(s.reader.observePromoted),
+		CheckRoutes: s.routeChecker.checkOpposite,
 		Reverses:    true,
 		Texts:       []status.Procedure{status.InFailback},
 		Next:        (*advice).afterFailback,
@@ -80,35 +91,67 @@ func failback() *procedure {
 
 // forcedFailback is a failback that rebuilds all its topics. It also applies to topics that were failed back, because the
 // state of the opposite direction is lost together with the old source.
-func forcedFailback() *procedure {
-	forced := failback()
+func (s *steps) forcedFailback() *procedure {
+	forced := s.failback()
 	forced.Select.Promoted = chooseForForcedFailback
 	return forced
 }
 
 const seedDescription = "Set the checkpoints for mirroring from {target} to {source}"
 
+// reverser finds and stores the checkpoints at which the opposite direction starts.
+type reverser struct {
+	quiet          time.Duration
+	purgedOnTarget func(context.Context, map[route.Partition]route.Offset) (map[route.Partition]bool, error)
+	own            direction
+	finder         *gaps.Finder
+	registry       *gateways.Registry
+	pair           *directionPair
+
+	reader  topicReader
+	starter oppositeStarter
+}
+
 // reverseOffsetsStep combines the steps "check" and "offsets" for a failback that directly follows a promote. It
 // rebuilds no topic.
-func reverseOffsetsStep() step {
+func (r *reverser) reverseOffsetsStep() step {
 	return step{
 		Name:        "offsets",
 		Description: seedDescription,
 		IfStopped:   "the topics are promoted, and are not mirrored until you run `causeway failback --route ROUTE`",
 		Texts:       []status.Procedure{status.InFailback},
-		Observe:     withOpposite(observePromoted),
-		Rechecks:    []stepFunc{pure(check.SameClusters), pure(check.Leaders), measureTails, checkReversal, checkTailsQuiet},
-		Do:          seedOpposite,
+		Observe:     r.starter.withOpposite(r.reader.observePromoted),
+		Rechecks: []stepFunc{
+			pure(check.SameClusters),
+			pure(check.Leaders),
+			r.measureTails,
+			r.checkReversal,
+			r.checkTailsQuiet,
+		},
+		Do: r.seedOpposite,
 	}
 }
 
-func prepareStep() step {
+// oppositeStarter has the steps "prepare" and "start" of a failback.
+type oppositeStarter struct {
+	addsPartitions bool
+	selection      Selection
+	lineage        Lineage
+	topology       Topology
+	own            direction
+	observer       *observe.Observer
+	records        *topicstate.Store
+	registry       *gateways.Registry
+	pair           *directionPair
+}
+
+func (s *oppositeStarter) prepareStep() step {
 	return step{
 		Name:        "prepare",
 		Description: "Prepare mirroring from {target} to {source}",
 		IfStopped:   NothingChanged,
-		Do: func(ctx context.Context, env *environment, try *attempt) error {
-			opposite, err := prepareOpposite(ctx, env, try)
+		Do: func(ctx context.Context, try *attempt) error {
+			opposite, err := s.prepareOpposite(ctx, try)
 			if err != nil {
 				return err
 			}
@@ -119,26 +162,26 @@ func prepareStep() step {
 
 // prepareOpposite starts the opposite direction if necessary, and returns it. Each step that uses the direction calls
 // it, because a stored plan can start at any step, and must not change more than the configuration allows.
-func prepareOpposite(ctx context.Context, env *environment, try *attempt) (direction, error) {
+func (s *oppositeStarter) prepareOpposite(ctx context.Context, try *attempt) (direction, error) {
 	topics := try.topics()
-	if err := env.Topology.Others().Unknown; err != nil {
+	if err := s.topology.Others().Unknown; err != nil {
 		return nil, err
 	}
-	if err := env.Topology.Check(ctx, topics); err != nil {
+	if err := s.topology.Check(ctx, topics); err != nil {
 		return nil, err
 	}
-	manual := env.Topology.Unselected(topics)
+	manual := s.topology.Unselected(topics)
 	if !try.data.requested {
-		running, _ := env.opposite()
+		running, _ := s.pair.opposite()
 		if err := checkRequested(ctx, running, manual); err != nil {
 			return nil, err
 		}
 	}
 
-	if err := env.own.listing().prepare(ctx, topics); err != nil {
+	if err := s.own.listing().prepare(ctx, topics); err != nil {
 		return nil, err
 	}
-	opposite, err := env.awaitOpposite(ctx)
+	opposite, err := s.pair.awaitOpposite(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -165,19 +208,19 @@ func checkRequested(ctx context.Context, opposite direction, targets []string) (
 }
 
 // withOpposite returns a function that sets attempt.opposite before it observes.
-func withOpposite(read observeFunc) observeFunc {
-	return func(ctx context.Context, env *environment, try *attempt) (_ *observe.Observation, err error) {
-		if try.opposite, err = prepareOpposite(ctx, env, try); err != nil {
+func (s *oppositeStarter) withOpposite(read observeFunc) observeFunc {
+	return func(ctx context.Context, try *attempt) (_ *observe.Observation, err error) {
+		if try.opposite, err = s.prepareOpposite(ctx, try); err != nil {
 			return nil, err
 		}
-		return read(ctx, env, try)
+		return read(ctx, try)
 	}
 }
 
 // anySource returns a function that accepts a new cluster in place of the source. A full copy needs no old offsets.
 func anySource(read observeFunc) observeFunc {
-	return func(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-		observed, err := read(ctx, env, try)
+	return func(ctx context.Context, try *attempt) (*observe.Observation, error) {
+		observed, err := read(ctx, try)
 		if err != nil {
 			return nil, err
 		}
@@ -185,30 +228,16 @@ func anySource(read observeFunc) observeFunc {
 	}
 }
 
-// observePromoted observes promoted topics on both clusters.
-func observePromoted(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	promoted := env.promotions.Table().Promoted
-	topics := try.topics()
-	for name, topic := range topics {
-		record := promoted[name]
-		if record == nil || record.Target != topic.Target || !record.Recorded {
-			return nil, finding.Refusal(try.data.Route, status.NotPromoted, name)
-		}
-		topics[name] = observe.TopicOf(record)
-	}
-	return env.observer.Logs(ctx, topics, observe.BothClusters)
-}
-
 // measureTails compares the logs, and sets attempt.measured.
-func measureTails(ctx context.Context, env *environment, try *attempt) (err error) {
+func (r *reverser) measureTails(ctx context.Context, try *attempt) (err error) {
 	observed := try.undelayed()
-	try.measured, err = env.finder.Measure(ctx, observed.Without(mirroredBack(env.directions(), observed)), gaps.ForSeeding)
+	try.measured, err = r.finder.Measure(ctx, observed.Without(mirroredBack(r.pair.directions(), observed)), gaps.ForSeeding)
 	return err
 }
 
 // checkReversal checks that the opposite direction can start without losing or duplicating a record, and sets the
 // report. The report keeps the stranded tails that a rebuild has deleted.
-func checkReversal(ctx context.Context, env *environment, try *attempt) error {
+func (r *reverser) checkReversal(ctx context.Context, try *attempt) error {
 	measured := try.measured
 	inFull := topicsForRebuilder(try.data)
 	reversal, found := check.Reversible(measured, inFull)
@@ -231,12 +260,12 @@ func checkReversal(ctx context.Context, env *environment, try *attempt) error {
 	try.add(check.Boundaries(reversal.Measurement))
 	try.reversal = reversal.Without(try.delayed())
 
-	purged, err := env.PurgedOnTarget(ctx, try.reversal.LateStarts())
+	purged, err := r.purgedOnTarget(ctx, try.reversal.LateStarts())
 	if err != nil {
 		return fmt.Errorf("read the committed offsets on %s: %w", try.data.Target, err)
 	}
 	try.deleted, found = check.Seeds(try.reversal, purged, time.Now().UTC())
-	if len(env.registry.View().Instances) > 0 {
+	if len(r.registry.View().Instances) > 0 {
 		later := check.SwitchBack(try.reversal)
 		found = append(found.Except(later), later...)
 	}
@@ -258,9 +287,9 @@ func mirroredBack(both directions, observed *observe.Observation) map[string]boo
 
 // checkTailsQuiet waits for the producers that still write to the old source, because their records would stay there, or
 // be deleted by a rebuild. A source that has not grown since the cutover needs no further observation.
-func checkTailsQuiet(_ context.Context, env *environment, try *attempt) error {
+func (r *reverser) checkTailsQuiet(_ context.Context, try *attempt) error {
 	measured := try.measured
-	growing, conclusive := try.memory.growth.Track(measured.Observation, time.Now(), env.cfg.Quiet)
+	growing, conclusive := try.memory.growth.Track(measured.Observation, time.Now(), r.quiet)
 	try.add(check.Abandoned(measured.Observation, growing))
 	for p, cut := range topicstate.Partitions(measured.Promoted) {
 		if !conclusive && cut.Missing() != 0 && !measured.Source.Empty(p.Topic) {
@@ -271,9 +300,9 @@ func checkTailsQuiet(_ context.Context, env *environment, try *attempt) error {
 }
 
 // seedOpposite replaces the checkpoints and the gaps of the opposite direction.
-func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
+func (r *reverser) seedOpposite(ctx context.Context, try *attempt) error {
 	reversal := try.reversal.Without(try.delayed())
-	both := directions{own: env.own.snapshot(), opposite: try.opposite.snapshot(), oppositeExists: true}
+	both := directions{own: r.own.snapshot(), opposite: try.opposite.snapshot(), oppositeExists: true}
 	var seeds []offsets.Checkpoint
 	inherited := map[string][]offsets.Gap{} // by target topic
 
@@ -335,22 +364,22 @@ func extraPartitionSeeds(reversal *check.Reversal, opposite *topicstate.Table) (
 const neitherDirection = "the topics may be mirrored in neither direction; " +
 	"`causeway topics add TOPIC --route ROUTE` starts such a topic"
 
-func startOppositeStep() step {
+func (s *oppositeStarter) startOppositeStep() step {
 	return step{
 		Name:              "start",
 		Description:       "Start mirroring from {target} to {source}",
 		IfStopped:         neitherDirection,
 		Commits:           true,
 		CancelWhenOverdue: true,
-		Do:                startOpposite,
-		Preview:           previewStart,
+		Do:                s.startOpposite,
+		Preview:           s.previewStart,
 	}
 }
 
 // previewStart announces the partitions that the opposite direction adds, and the topics that its discovery will find.
-func previewStart(ctx context.Context, env *environment, try *attempt) error {
-	try.note(check.PartitionsToAdd(try.observed, env.cfg.AddsPartitions))
-	created, err := env.own.newTopics().createdOnTarget(ctx)
+func (s *oppositeStarter) previewStart(ctx context.Context, try *attempt) error {
+	try.note(check.PartitionsToAdd(try.observed, s.addsPartitions))
+	created, err := s.own.newTopics().createdOnTarget(ctx)
 	if err != nil {
 		try.notes.Add(finding.Warns.On(status.TopicsUnknown), err.Error())
 	}
@@ -361,13 +390,13 @@ func previewStart(ctx context.Context, env *environment, try *attempt) error {
 }
 
 // startOpposite lets the opposite direction mirror the topics. If it has promoted them before, that promotion ends.
-func startOpposite(ctx context.Context, env *environment, try *attempt) error {
-	opposite, err := prepareOpposite(ctx, env, try)
+func (s *oppositeStarter) startOpposite(ctx context.Context, try *attempt) error {
+	opposite, err := s.prepareOpposite(ctx, try)
 	if err != nil {
 		return err
 	}
 	targets := observe.TargetsOf(try.topics())
-	listed := env.observer.Target(ctx, targets...)
+	listed := s.observer.Target(ctx, targets...)
 	counts := map[string]int32{}
 	for _, name := range targets {
 		counts[name] = int32(len(listed.Partitions(name)))
@@ -375,12 +404,12 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 			return fmt.Errorf("describe topic %s on %s: %w", name, try.data.Target, listed.Of(route.Partition{Topic: name}).Err)
 		}
 	}
-	if err = handOver(ctx, env, try, opposite); err != nil {
+	if err = s.handOver(ctx, try, opposite); err != nil {
 		return err
 	}
 
 	// The step is repeated after an outage of the target, during which the opposite direction may have failed over.
-	both := env.directions()
+	both := s.pair.directions()
 	for name, topic := range try.topics() {
 		if both.movedBack(name) {
 			delete(counts, topic.Target)
@@ -399,12 +428,12 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 		followTopics(ctx, opposite, try)
 		opposite.refreshVerdict(ctx, counts)
 	}
-	return env.publish(ctx)
+	return s.pair.publish(ctx)
 }
 
 // handOver gives the topics to the opposite direction, before that direction writes to them.
-func handOver(ctx context.Context, env *environment, try *attempt, opposite direction) error {
-	both := env.directions()
+func (s *oppositeStarter) handOver(ctx context.Context, try *attempt, opposite direction) error {
+	both := s.pair.directions()
 	failedBack := map[string]*topicstate.Promotion{}
 	for _, name := range try.Names() {
 		if both.own.Promoted[name] == nil {
@@ -427,18 +456,18 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 	}
 	// An operator may add the copy of a deleted topic to the opposite direction, which must not take it for a loop.
 	for name := range both.deletedOn(topicstate.Source) {
-		if target := both.own.targetName(name); target != "" && env.Selection.CopyOnlyByConfig(name) == "" {
+		if target := both.own.targetName(name); target != "" && s.selection.CopyOnlyByConfig(name) == "" {
 			targets[name] = target
 		}
 	}
-	if err = env.Lineage.DeleteHops(ctx, targets); err != nil {
+	if err = s.lineage.DeleteHops(ctx, targets); err != nil {
 		return err
 	}
-	if err = env.own.stop(ctx, try.Names()); err != nil {
+	if err = s.own.stop(ctx, try.Names()); err != nil {
 		return err
 	}
 	// The opposite direction needs the gateways before it has topics, because its failover cannot read this state.
-	if err = env.registry.HandOver(ctx, opposite.gatewaySide().Registry, (*gateways.View).Moved); err != nil {
+	if err = s.registry.HandOver(ctx, opposite.gatewaySide().Registry, (*gateways.View).Moved); err != nil {
 		return err
 	}
 
@@ -447,10 +476,10 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 		return err
 	}
 	// Without this change, the records that the opposite direction writes would count as stranded.
-	if err = env.promotions.Put(ctx, topicstate.Change{Transitions: next, Promoted: failedBack}); err != nil {
+	if err = s.records.Put(ctx, topicstate.Change{Transitions: next, Promoted: failedBack}); err != nil {
 		return err
 	}
-	return env.publish(ctx) // a direction is listed before it writes
+	return s.pair.publish(ctx) // a direction is listed before it writes
 }
 
 // startMirroring prepares the target topics of a direction, and assigns its source topics with the given partition

@@ -23,8 +23,24 @@ import (
 
 // This file has the part of a failback that decides which topics are rebuilt, and passes them to the rebuilder.
 
+// sourceReplacer rebuilds topics on the old source during a failback.
+type sourceReplacer struct {
+	source     *boundary.Cluster
+	assignment Assignment
+	own        direction
+	records    *topicstate.Store
+	gaps       *gaps.Table
+	finder     *gaps.Finder
+	pair       *directionPair
+
+	reader   topicReader
+	starter  oppositeStarter
+	reverser reverser
+	tools    rebuildTools
+}
+
 // decideTopics decides for each topic whether it continues or is rebuilt. The later steps follow the stored decisions.
-func decideTopics(ctx context.Context, env *environment, try *attempt) error {
+func (r *sourceReplacer) decideTopics(ctx context.Context, try *attempt) error {
 	measured := try.measured
 	try.data.setPartitions(measured.Promoted, measured.Observation)
 
@@ -34,7 +50,7 @@ func decideTopics(ctx context.Context, env *environment, try *attempt) error {
 			decisions = append(decisions, check.Forced(try.observed, name))
 		}
 	} else {
-		decisions = decideFromClusters(ctx, env, try)
+		decisions = r.decideFromClusters(ctx, try)
 	}
 	texts := try.data.Context()
 	for i := range decisions {
@@ -50,9 +66,9 @@ func decideTopics(ctx context.Context, env *environment, try *attempt) error {
 	return nil
 }
 
-func decideFromClusters(ctx context.Context, env *environment, try *attempt) (decisions []check.Decision) {
+func (r *sourceReplacer) decideFromClusters(ctx context.Context, try *attempt) (decisions []check.Decision) {
 	measured := try.measured
-	source, target := rebuildClusters(env, false)
+	source, target := r.tools.rebuildClusters(false)
 	onTarget, failed := target.settings(ctx, observe.TargetsOf(measured.Topics))
 	var onSource map[string]admin.TopicSettings
 	if measured.Replacement == nil {
@@ -103,11 +119,11 @@ func topicsForRebuilder(data *planData) map[string]bool {
 }
 
 // rebuilderOfPromoted returns the rebuilder for the topics that a failback rebuilds, and that are not delayed.
-func rebuilderOfPromoted(env *environment, try *attempt) *rebuilder {
+func (r *sourceReplacer) rebuilderOfPromoted(try *attempt) *rebuilder {
 	included := topicsForRebuilder(try.data)
 	topics := try.undelayed().Topics
 	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return !included[name] })
-	described := copiedToSource(env.directions(), try.observed, topics)
+	described := copiedToSource(r.pair.directions(), try.observed, topics)
 
 	rebuilt := try.data.RebuiltTopics()
 	for name, topic := range described.Topics {
@@ -118,7 +134,13 @@ func rebuilderOfPromoted(env *environment, try *attempt) *rebuilder {
 		}
 		described.Topics[name] = topic
 	}
-	return &rebuilder{Rebuild: described, env: env, try: try, owner: promotedTopics{env, try}, copying: try.opposite}
+	return &rebuilder{
+		Rebuild:      described,
+		rebuildTools: &r.tools,
+		try:          try,
+		owner:        promotedTopics{r, try},
+		copying:      try.opposite,
+	}
 }
 
 // copiedToSource describes topics that a failback copies in full.
@@ -136,20 +158,20 @@ func copiedToSource(both directions, observed *observe.Observation, topics map[s
 }
 
 // checkReplaceable checks that the topics to rebuild can be deleted on the source.
-func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err error) {
-	rebuilt := rebuilderOfPromoted(env, try)
+func (r *sourceReplacer) checkReplaceable(ctx context.Context, try *attempt) (err error) {
+	rebuilt := r.rebuilderOfPromoted(try)
 	if len(rebuilt.Topics) == 0 {
 		return nil
 	}
-	opposite, _ := env.opposite()
+	opposite, _ := r.pair.opposite()
 	known := check.OldSourceFacts{OppositeKnown: opposite != nil, PromotedBack: map[string]bool{}}
 	if opposite != nil {
-		if known.Unreadable, err = recordForeignOnSource(ctx, env, opposite, rebuilt.Rebuild); err != nil {
+		if known.Unreadable, err = r.recordForeignOnSource(ctx, opposite, rebuilt.Rebuild); err != nil {
 			return err
 		}
 	}
 
-	both := env.directions()
+	both := r.pair.directions()
 	known.AllPromoted = both.own.mirrorsNothing()
 	// A source that was replaced or has returned empty has no state to read.
 	unread := both.oppositeExists && both.opposite == nil && try.observed.Replacement == nil
@@ -173,10 +195,10 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 // recordForeignOnSource stores the records that applications have written to the source since a failback, as gaps of
 // the opposite direction. That direction may not have found them yet, and a rebuild lists them as stranded. It returns
 // the errors of single source partitions.
-func recordForeignOnSource(
-	ctx context.Context, env *environment, opposite direction, rebuild *check.Rebuild,
+func (r *sourceReplacer) recordForeignOnSource(
+	ctx context.Context, opposite direction, rebuild *check.Rebuild,
 ) (map[route.Partition]error, error) {
-	both := env.directions()
+	both := r.pair.directions()
 	back := map[route.Partition]route.Partition{}
 	for _, name := range rebuild.ToDelete() {
 		target := rebuild.Topics[name].OnActive
@@ -189,7 +211,7 @@ func recordForeignOnSource(
 		}
 	}
 
-	failed, err := opposite.recordForeign(ctx, env.Source, rebuild.Standby, back)
+	failed, err := opposite.recordForeign(ctx, r.source, rebuild.Standby, back)
 	unreadable := map[route.Partition]error{}
 	for p, cause := range failed {
 		unreadable[back[p]] = cause
@@ -197,16 +219,16 @@ func recordForeignOnSource(
 	return unreadable, err
 }
 
-func previewDeletion(ctx context.Context, env *environment, try *attempt) error {
+func (r *sourceReplacer) previewDeletion(ctx context.Context, try *attempt) error {
 	if len(topicsForRebuilder(try.data)) > 0 {
-		rebuilderOfPromoted(env, try).preview(ctx)
+		r.rebuilderOfPromoted(try).preview(ctx)
 	}
 	return nil
 }
 
 // replacePromoted deletes the topics to rebuild on the source, and creates them again. The other topics advance first, so
 // that a long comparison does not leave them without a second copy.
-func replacePromoted(ctx context.Context, env *environment, try *attempt) (err error) {
+func (r *sourceReplacer) replacePromoted(ctx context.Context, try *attempt) (err error) {
 	decided := topicsForRebuilder(try.data)
 	names := slices.DeleteFunc(try.Names(), func(name string) bool { return !decided[name] })
 	if len(names) < len(try.Names()) {
@@ -214,49 +236,50 @@ func replacePromoted(ctx context.Context, env *environment, try *attempt) (err e
 		return nil
 	}
 
-	if try.observed, err = withOpposite(anySource(observePromoted))(ctx, env, try); err != nil {
+	if try.observed, err = r.starter.withOpposite(anySource(r.reader.observePromoted))(ctx, try); err != nil {
 		return err
 	}
 	try.add(check.Reachable(try.observed))
 	if try.blocked() {
 		return nil
 	}
-	if try.measured, err = env.finder.Measure(ctx, try.observed, gaps.ForGrowth); err != nil {
+	if try.measured, err = r.finder.Measure(ctx, try.observed, gaps.ForGrowth); err != nil {
 		return err
 	}
-	if err = checkReplaceable(ctx, env, try); err != nil {
+	if err = r.checkReplaceable(ctx, try); err != nil {
 		return err
 	}
-	return rebuilderOfPromoted(env, try).replace(ctx)
+	return r.rebuilderOfPromoted(try).replace(ctx)
 }
 
 // seedIfEmpty is seedOpposite, unless a producer has written to one of the rebuilt topics.
-func seedIfEmpty(ctx context.Context, env *environment, try *attempt) error {
-	rebuilt := rebuilderOfPromoted(env, try)
+func (r *sourceReplacer) seedIfEmpty(ctx context.Context, try *attempt) error {
+	rebuilt := r.rebuilderOfPromoted(try)
 	rebuilt.checkEmpty()
 	if try.blocked() {
 		return nil
 	}
-	if err := seedOpposite(ctx, env, try); err != nil || len(rebuilt.Topics) == 0 {
+	if err := r.reverser.seedOpposite(ctx, try); err != nil || len(rebuilt.Topics) == 0 {
 		return err
 	}
-	if err := rebuilt.forgetSources(ctx, env.own); err != nil {
+	if err := rebuilt.forgetSources(ctx, r.own); err != nil {
 		return err
 	}
 	// These gaps would apply again if the opposite direction lost its state.
-	return env.gaps.Change(ctx, rebuilt.Names(), func(name string, known []offsets.Gap) []offsets.Gap {
+	return r.gaps.Change(ctx, rebuilt.Names(), func(name string, known []offsets.Gap) []offsets.Gap {
 		return rebuilt.Topics[name].Saved.WithoutDeleted(known)
 	})
 }
 
 // promotedTopics implements rebuildOwner for the topics of a failback.
 type promotedTopics struct {
-	env *environment
+	*sourceReplacer
+
 	try *attempt
 }
 
 func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error {
-	err := o.env.promotions.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
+	err := o.records.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
 		begun := map[string]*topicstate.Promotion{}
 		for name := range rebuild.Topics {
 			if record := state.Promoted[name]; record != nil && record.FailedBack() && record.Rebuilt == nil {
@@ -271,7 +294,7 @@ func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error 
 	}
 
 	// If the plan ends early, this direction must report that these topics are no longer mirrored.
-	if err = o.env.publish(ctx); err != nil {
+	if err = o.pair.publish(ctx); err != nil {
 		return err
 	}
 
@@ -283,7 +306,7 @@ func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error 
 	if err = o.try.opposite.stop(ctx, targets); err != nil {
 		return err
 	}
-	if err = o.env.Assignment.Rebind(ctx); err != nil {
+	if err = o.assignment.Rebind(ctx); err != nil {
 		return err
 	}
 	return o.try.opposite.seal(ctx, targets, parts)
@@ -322,11 +345,11 @@ func (o promotedTopics) mirrored(
 		all[p] = copyscan.NewMirrored(&reversed, rebuild.Active.Of(to).Start, cut.Target, cut.Source)
 	}
 
-	opposite, _ := o.env.opposite()
+	opposite, _ := o.pair.opposite()
 	if opposite == nil {
 		return all, nil
 	}
-	copies, err := opposite.findCopies(ctx, o.env.Source, rebuild.Without(notFailedBack))
+	copies, err := opposite.findCopies(ctx, o.source, rebuild.Without(notFailedBack))
 	maps.Copy(all, copies)
 	return all, err
 }

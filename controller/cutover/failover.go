@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/standby"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
@@ -24,54 +25,67 @@ import (
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe. promote.go has
 // the code of the last three steps, which both procedures share.
-func failover() *procedure {
+func (s *steps) failover() *procedure {
 	return &procedure{
 		Steps: []step{
 			// Waits until the workers have written what they have fetched. It changes nothing. The next leader waits for
 			// what they hold at that time, until the same deadline.
-			flushStep(),
+			s.flusher.flushStep(),
 			// Commits the last known offsets on the target. Group sync does the same all the time, so a repetition is
 			// harmless. This is the last step that can time out or be canceled.
-			lastKnownGroupsStep(),
+			s.flusher.lastKnownGroupsStep(),
 			// Marks each topic as promoted in the state, and then removes it from the assignment. If the leader dies in
 			// between, the workers continue until the next leader stops them. That leader keeps the stored promotions.
-			stopStep(),
+			s.stopper.stopStep(),
 			// Fences the workers, because one that is cut off together with the source can return with batches in memory.
 			// It then stores where the copies end. The next leader finds the fence in place, and reads the same offsets.
-			recordStep(recordAndReport),
+			s.fencer.recordStep(s.fencer.recordAndReport),
 			// Applies the configs and ACLs that were stored while the source was up, and lists the Kafka Connect source
 			// connectors to rewind. An error that persists becomes a warning. The next leader applies what still differs.
 			// It lists the connectors without the recovery points, which were only in memory.
-			releaseStoredStep(),
+			s.releaser.releaseStoredStep(),
 		},
 		Select:       selector{Mirrored: true, Promoted: chooseForFailover, WithoutSource: true, ReplacesAny: true},
-		Observe:      observeForFailover,
-		Preflight:    []stepFunc{checkOtherGateways, checkFailoverLimits},
-		CheckRoutes:  checkOtherFailovers,
+		Observe:      s.flusher.observeForFailover,
+		Preflight:    []stepFunc{s.routeChecker.checkOtherGateways, s.limitChecker.checkFailoverLimits},
+		CheckRoutes:  s.routeChecker.checkOtherFailovers,
 		Move:         gateways.Move{Forced: true},
-		WithGateways: failoverWithSwitch,
+		WithGateways: s.failoverWithSwitch,
 		Texts:        []status.Procedure{status.InFailover},
 		Next:         (*advice).afterFailover,
 	}
 }
 
+// flusher has the steps of a failover that save what the workers and group sync still know of the source.
+type flusher struct {
+	spills   bool
+	groups   groupSync
+	observer *observe.Observer
+	comparer *standby.Comparer
+
+	reader           topicReader
+	selector         topicSelector
+	limitChecker     limitChecker
+	companionChecker companionChecker
+}
+
 // observeForFailover reads what the dry run needs. It tries to reach the source. The steps read the source only
 // if it has responded here.
-func observeForFailover(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	observed, err := observeWithForecast(ctx, env, try)
+func (f *flusher) observeForFailover(ctx context.Context, try *attempt) (*observe.Observation, error) {
+	observed, err := f.reader.observeWithForecast(ctx, try)
 	if err != nil {
 		return nil, err
 	}
 	if observed.Target.Err != nil {
-		env.comparer.Record(observed)
+		f.comparer.Record(observed)
 		return observed, nil //nolint:nilerr // the checks report an unreachable cluster as a blocker
 	}
 	if try.request.DryRun && try.data.WithSource { // the command does not wait for it, because it causes only warnings
-		refreshInventory(ctx, env, try)
+		f.limitChecker.refreshInventory(ctx, try)
 	}
-	observed = env.observer.WithFillers(ctx, observed)
-	env.comparer.Record(observed)
-	synced, err := syncForFailover(ctx, env, try)
+	observed = f.observer.WithFillers(ctx, observed)
+	f.comparer.Record(observed)
+	synced, err := f.syncForFailover(ctx, try)
 	return observed.WithGroups(synced), err
 }
 
@@ -85,36 +99,36 @@ const (
 // syncForFailover runs a round of group sync. The duration of a round grows with the number of groups, and any client can
 // create groups. The operator must therefore be able to fail over without the round. After the timeout, the result is that
 // of the previous round with Outdated set, so the risks that are already known still need their own codes.
-func syncForFailover(ctx context.Context, env *environment, try *attempt) (*groupsync.Status, error) {
+func (f *flusher) syncForFailover(ctx context.Context, try *attempt) (*groupsync.Status, error) {
 	timeout := groupSyncTimeout
 	if try.accepts(status.GroupsNotChecked) {
 		timeout = shortGroupSyncTimeout
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	synced, err := env.syncGroups(limited, try.data.WithSource)
+	synced, err := f.groups.sync(limited, try.data.WithSource)
 	if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 		return synced, err
 	}
 
-	previous := *cmp.Or(env.lastSync(), &groupsync.Status{})
+	previous := *cmp.Or(f.groups.last(), &groupsync.Status{})
 	previous.Outdated = true
 	return &previous, nil
 }
 
-func flushStep() step {
+func (f *flusher) flushStep() step {
 	return step{
 		Name:        "drain",
 		Description: "Write the records that are in memory or spilled to {target}",
 		IfStopped:   NothingChanged,
-		Do:          flush,
+		Do:          f.flush,
 	}
 }
 
 // flush waits until the target has acknowledged the records that the workers had fetched at the first attempt. After
 // the deadline, unacknowledged records cause only a warning, because a failover must not fail.
-func flush(ctx context.Context, env *environment, try *attempt) error {
-	verdict, err := env.observer.Workers(ctx)
+func (f *flusher) flush(ctx context.Context, try *attempt) error {
+	verdict, err := f.observer.Workers(ctx)
 	if err != nil {
 		return err
 	}
@@ -132,77 +146,77 @@ func flush(ctx context.Context, env *environment, try *attempt) error {
 	for _, name := range try.Names() {
 		for n := range try.data.Topics[name].Partitions {
 			p := route.Partition{Topic: name, Partition: n}
-			try.add(check.Flushed(observe.StatusOf(verdict, p), try.memory.fetched[p], effect, env.cfg.Spills))
+			try.add(check.Flushed(observe.StatusOf(verdict, p), try.memory.fetched[p], effect, f.spills))
 		}
 	}
 	return nil
 }
 
-func lastKnownGroupsStep() step {
+func (f *flusher) lastKnownGroupsStep() step {
 	return step{
 		Name:        "groups",
 		Description: "Sync the consumer groups from their last known commits",
 		IfStopped:   NothingChanged,
-		Observe:     syncAndObserveTarget,
-		Checks:      []stepFunc{checkSourceLost, flushCompanion},
+		Observe:     f.syncAndObserveTarget,
+		Checks:      []stepFunc{f.checkSourceLost, f.companionChecker.flushCompanion},
 		Do:          reportGroups,
 		Preview:     reportGroups,
 	}
 }
 
-func syncAndObserveTarget(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	if err := addNewTopics(ctx, env, try); err != nil {
+func (f *flusher) syncAndObserveTarget(ctx context.Context, try *attempt) (*observe.Observation, error) {
+	if err := f.selector.addNewTopics(ctx, try); err != nil {
 		return nil, err
 	}
-	synced, err := syncForFailover(ctx, env, try)
+	synced, err := f.syncForFailover(ctx, try)
 	if err != nil {
 		return nil, err
 	}
-	observed, err := env.observer.All(ctx, try.topics(), observe.TargetOnly)
+	observed, err := f.observer.All(ctx, try.topics(), observe.TargetOnly)
 	if err != nil {
 		return nil, err
 	}
-	return env.observer.WithFillers(ctx, observed.WithGroups(synced)), nil
+	return f.observer.WithFillers(ctx, observed.WithGroups(synced)), nil
 }
 
 // checkSourceLost refuses the start of a failover while the source is reachable, unless the operator accepts that. It
 // also keeps the recovery points, which the workers no longer report after the next step.
-func checkSourceLost(_ context.Context, env *environment, try *attempt) error {
+func (f *flusher) checkSourceLost(_ context.Context, try *attempt) error {
 	flushed := try.started()
 	try.add(check.SourceLost(try.observed, try.data.Accept, flushed))
-	try.add(env.comparer.Earlier(try.undelayed()).Except(try.found).AsWarnings())
+	try.add(f.comparer.Earlier(try.undelayed()).Except(try.found).AsWarnings())
 	try.memory.complete = try.undelayed().CompleteUntil()
 	return nil
 }
 
-func releaseStoredStep() step {
+func (r *releaser) releaseStoredStep() step {
 	return step{
 		Name:        "release",
 		Description: "Apply the topic configs and the ACLs that were withheld, as last read from {source}",
 		Commits:     true,
-		Do: func(ctx context.Context, env *environment, try *attempt) error {
-			if err := release(ctx, env, try); err != nil {
+		Do: func(ctx context.Context, try *attempt) error {
+			if err := r.release(ctx, try); err != nil {
 				return err
 			}
-			listConnectors(ctx, env, try)
+			r.listConnectors(ctx, try)
 			return nil
 		},
-		Preview: func(ctx context.Context, env *environment, try *attempt) error {
+		Preview: func(ctx context.Context, try *attempt) error {
 			if try.request.DryRun {
-				listConnectors(ctx, env, try)
+				r.listConnectors(ctx, try)
 			}
-			return previewRelease(ctx, env, try)
+			return r.previewRelease(ctx, try)
 		},
 	}
 }
 
 // listConnectors lists the connectors that must be rewound or reconfigured. It covers all topics of the plan, because
 // the offsets and the records of a connector may be at different steps.
-func listConnectors(ctx context.Context, env *environment, try *attempt) {
-	if env.Inventory == nil {
+func (r *releaser) listConnectors(ctx context.Context, try *attempt) {
+	if r.inventory == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.readTimeout)
 	defer cancel()
 	var topics []metasync.Topic
 	for name, topic := range try.data.Topics {
@@ -211,10 +225,10 @@ func listConnectors(ctx context.Context, env *environment, try *attempt) {
 
 	var usingSource []status.Condition
 	var reading sync.WaitGroup
-	reading.Go(func() { usingSource = env.Inventory.ConnectorsUsingSource(ctx, topics) })
+	reading.Go(func() { usingSource = r.inventory.ConnectorsUsingSource(ctx, topics) })
 
 	complete := maps.Collect(maps.All(try.memory.complete))
-	for _, ahead := range env.Inventory.ConnectorsAhead(ctx, topics, complete) {
+	for _, ahead := range r.inventory.ConnectorsAhead(ctx, topics, complete) {
 		rule := finding.Warns.On(ahead.Code)
 		rule.Name = cmp.Or(strings.Join(ahead.Subjects, ""), "offsets") // one finding each, so that no message is omitted
 		try.found.AddCondition(rule, &ahead)
@@ -222,7 +236,7 @@ func listConnectors(ctx context.Context, env *environment, try *attempt) {
 
 	reading.Wait()
 	for i := range usingSource {
-		if item := &usingSource[i]; !status.Ignored(env.Ignored(), *item) {
+		if item := &usingSource[i]; !status.Ignored(r.ignored(), *item) {
 			rule := finding.Warns.On(item.Code)
 			rule.Name = item.Subjects[0]
 			try.found.AddCondition(rule, item)

@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/cutover/standby"
@@ -27,13 +29,39 @@ import (
 
 // leader is one term of leadership of a direction. It builds the components, and runs their loops.
 type leader struct {
+	cfg       Config
 	log       hclog.Logger
+	route     route.Route
+	state     Store
 	mirror    observe.Mirror
-	env       *environment
-	plans     *plan.Store[planData]
-	engine    *plan.Engine[planData]
+	selection Selection
+	groups    groupSync
+	configs   ConfigSyncer
+	inventory Inventory
+
+	// The stored state.
+	plans    *plan.Store[planData]
+	records  *topicstate.Store
+	gaps     *gaps.Table
+	registry *gateways.Registry
+
+	// The components that read the clusters.
+	observer  *observe.Observer
+	comparer  *standby.Comparer
+	finder    *gaps.Finder
+	watcher   *gaps.Watcher
+	scanner   *copyscan.Scanner
+	inspector *gateways.Inspector
+	consumers *consumerWatcher
+
+	// The components that change the state of topics.
+	own       direction
+	pair      *directionPair
 	admission admission
 	deletions *deletions
+	rebuilds  rebuildWatcher
+	steps     *steps
+	engine    *plan.Engine[planData]
 
 	done      <-chan struct{}
 	loaded    chan struct{} // closed when the stored state has been read
@@ -43,145 +71,185 @@ type leader struct {
 
 // newLeader returns a term that ends with ctx. active returns the term that may store changes. It does no I/O.
 func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader) *leader {
-	env := newEnvironment(cfg, deps)
-	created := &leader{
+	deps.Companion = cmp.Or[companion.Companion](deps.Companion, noCompanion{})
+	l := &leader{
+		cfg:       cfg,
 		log:       deps.Log,
+		route:     deps.Route,
+		state:     deps.Store,
 		mirror:    deps.Mirror,
-		env:       env,
+		selection: deps.Selection,
+		groups:    groupSync{deps.Groups},
+		configs:   deps.Configs,
+		inventory: deps.Inventory,
+		pair: &directionPair{
+			isForward:     deps.Route.Direction == route.Forward,
+			opposite:      deps.loadedOpposite,
+			awaitOpposite: deps.awaitOpposite,
+		},
 		done:      ctx.Done(),
 		loaded:    make(chan struct{}),
 		planEnded: make(chan struct{}, 1),
 	}
-	leading := func() bool { return active() == created }
 
-	created.plans = plan.NewStore[planData](deps.Store, deps.Log, leading)
-	steps := &driver{deps.Log, env, created.plans, created.planEnded}
-	created.engine = plan.NewEngine(cfg.Poll, deps.Log, created.plans, steps)
-	env.promotions = topicstate.NewStore(deps.Store, leading)
-	env.gaps = gaps.NewTable(deps.Store)
-	env.scanner = copyscan.NewScanner(ctx, deps.Source, deps.Target)
-	starts := gaps.NewStartComparer(env.gaps, &gaps.Expiry{
+	leading := func() bool { return active() == l }
+	l.plans = plan.NewStore[planData](deps.Store, deps.Log, leading)
+	l.records = topicstate.NewStore(deps.Store, leading)
+	l.gaps = gaps.NewTable(deps.Store)
+	l.registry = gateways.New(deps.Store, deps.Route, gateways.Deps{Log: deps.Log, Events: deps.Events, Secret: deps.Secret})
+	l.scanner = copyscan.NewScanner(ctx, deps.Source, deps.Target)
+	l.buildObservers(&deps)
+
+	l.own = l.newDirection(&deps)
+	l.pair.own = l.own
+	l.consumers = newConsumerWatcher(&deps, l.own)
+	l.rebuilds = rebuildWatcher{own: l.own, observer: l.observer, records: l.records}
+	l.deletions = &deletions{
+		route:      deps.Route,
+		events:     deps.Events,
+		observer:   l.observer,
+		gaps:       l.gaps,
+		pair:       l.pair,
+		targetName: deps.TargetName,
+	}
+	l.admission = admission{pair: l.pair, targetName: deps.TargetName, observer: l.observer, deletions: l.deletions}
+
+	l.steps = newSteps(cfg, &deps, l)
+	l.engine = plan.NewEngine(cfg.Poll, deps.Log, l.plans, &driver{
+		log:         deps.Log,
+		readTimeout: cfg.ReadTimeout,
+		readOnly:    cfg.ReadOnly,
+		steps:       l.steps,
+		pair:        l.pair,
+		registry:    l.registry,
+		plans:       l.plans,
+		ended:       l.planEnded,
+	})
+	return l
+}
+
+// buildObservers sets the components that read the clusters.
+func (l *leader) buildObservers(deps *Deps) {
+	starts := gaps.NewStartComparer(l.gaps, &gaps.Expiry{
 		Source:        deps.Source,
 		Target:        deps.Target,
 		SourceConfigs: deps.SourceAdmin,
 		TargetConfigs: deps.TargetAdmin,
-		Policy:        cfg.TopicConfigs,
+		Policy:        l.cfg.TopicConfigs,
 		Store:         deps.Store,
 	})
-	env.observer = observe.New(cfg.ReadTimeout, observe.Deps{
+	l.observer = observe.New(l.cfg.ReadTimeout, observe.Deps{
 		Log:        deps.Log,
 		Keys:       deps.Keys,
 		Mirror:     deps.Mirror,
 		Store:      deps.Store,
 		Source:     deps.Source,
 		Target:     deps.Target,
-		Promotions: env.promotions.Table,
-		Gaps:       env.gaps,
+		Promotions: l.records.Table,
+		Gaps:       l.gaps,
 
-		AddsPartitions: cfg.AddsPartitions,
-		Search:         func(observed *observe.Observation) observe.Search { return env.watcher.Foreign.Search(observed) },
-		SearchRevision: func() uint64 { return env.watcher.Foreign.SearchRevision() },
+		AddsPartitions: l.cfg.AddsPartitions,
+		Search:         func(observed *observe.Observation) observe.Search { return l.watcher.Foreign.Search(observed) },
+		SearchRevision: func() uint64 { return l.watcher.Foreign.SearchRevision() },
 		CompareStarts:  starts.Compare,
 	})
 
-	env.finder = &gaps.Finder{
+	l.finder = &gaps.Finder{
 		Source:       deps.Source,
 		Target:       deps.Target,
 		Checkpoints:  deps.Store,
-		Promotions:   env.promotions,
-		Table:        env.gaps,
-		MirroredBack: func(target string) bool { return env.directions().mirrorsBack(target) },
+		Promotions:   l.records,
+		Table:        l.gaps,
+		MirroredBack: func(target string) bool { return l.pair.directions().mirrorsBack(target) },
 	}
-	env.watcher = gaps.NewWatcher(gaps.Deps{
+	l.watcher = gaps.NewWatcher(gaps.Deps{
 		Route:            deps.Route,
 		Events:           deps.Events,
-		Observer:         env.observer,
-		Finder:           env.finder,
+		Observer:         l.observer,
+		Finder:           l.finder,
 		Selection:        deps.Selection,
 		TargetName:       deps.TargetName,
 		EqualKeys:        deps.Keys.Equal,
-		Busy:             func(topic string) bool { return created.plans.List().Busy(topic) },
-		HandedOver:       func(record *topicstate.Promotion) bool { return env.directions().handedOver(record) },
-		ListedByRebuild:  env.scanner.HasListed,
-		NotInOtherRoutes: func(topics []string) []string { return notInOtherRoutes(env, topics) },
+		Busy:             func(topic string) bool { return l.plans.List().Busy(topic) },
+		HandedOver:       func(record *topicstate.Promotion) bool { return l.pair.directions().handedOver(record) },
+		ListedByRebuild:  l.scanner.HasListed,
+		NotInOtherRoutes: func(topics []string) []string { return notInOtherRoutes(deps, l.own, topics) },
 	})
 
-	env.consumers = newConsumerWatcher(env, deps.SyncsGroup)
-
-	env.registry = gateways.New(deps.Store, deps.Route, gateways.Deps{Log: deps.Log, Events: deps.Events, Secret: deps.Secret})
-	env.inspector = &gateways.Inspector{
-		Registry:    env.registry,
+	l.inspector = &gateways.Inspector{
+		Registry:    l.registry,
 		Source:      deps.Source,
 		Target:      deps.Target,
-		ReadTimeout: cfg.ReadTimeout,
+		ReadTimeout: l.cfg.ReadTimeout,
 		SyncsGroup:  deps.SyncsGroup,
 		Ignored:     deps.Ignored,
 
-		MayHaveOldCopy: func(topic string) bool { return env.directions().mayHaveOldCopy(topic) },
+		MayHaveOldCopy: func(topic string) bool { return l.pair.directions().mayHaveOldCopy(topic) },
 	}
 	if deps.Inventory != nil {
-		env.inspector.Access = deps.Inventory.Access()
+		l.inspector.Access = deps.Inventory.Access()
 	}
-	env.comparer = standby.NewComparer(standby.Deps{
+	l.comparer = standby.NewComparer(standby.Deps{
 		Log:        deps.Log,
 		Route:      deps.Route,
-		Observer:   env.observer,
-		Inspector:  env.inspector,
-		Promotions: env.promotions.Table,
-		Groups:     env.lastSync,
+		Observer:   l.observer,
+		Inspector:  l.inspector,
+		Promotions: l.records.Table,
+		Groups:     l.groups.last,
 		Ignored:    deps.Ignored,
-		Search:     created.searchStarted,
+		Search:     l.searchStarted,
 	})
+}
+
+func (l *leader) newDirection(deps *Deps) *localDirection {
 	gatewaySide := &gateways.Direction{
-		Registry: env.registry,
+		Registry: l.registry,
 		Route:    deps.Route,
 		Store:    deps.Store,
-		Cutovers: gatewayCutovers{env},
-		Starting: &created.starting,
+		Cutovers: gatewayCutovers{lineage: deps.Lineage, records: l.records, registry: l.registry, pair: l.pair},
+		Starting: &l.starting,
 	}
-	env.own = &localDirection{
-		env:       env,
-		mirror:    deps.Mirror,
-		plans:     created.plans,
-		admission: gatewaySide,
+	return &localDirection{
+		readTimeout: l.cfg.ReadTimeout,
+		poll:        l.cfg.Poll,
+		route:       deps.Route,
+		state:       deps.Store,
+		source:      deps.Source,
+		target:      deps.Target,
+		selection:   deps.Selection,
+		assignment:  deps.Assignment,
+		groups:      l.groups,
+		configs:     deps.Configs,
+		inventory:   deps.Inventory,
+		companion:   deps.Companion,
+		targetName:  deps.TargetName,
+		observer:    l.observer,
+		comparer:    l.comparer,
+		records:     l.records,
+		gaps:        l.gaps,
+		finder:      l.finder,
+		mirror:      deps.Mirror,
+		plans:       l.plans,
+		admission:   gatewaySide,
 		created: &newTopics{
 			route:      deps.Route,
-			timeout:    cfg.ReadTimeout,
+			timeout:    l.cfg.ReadTimeout,
 			target:     deps.Target,
-			observer:   env.observer,
+			observer:   l.observer,
 			lineage:    deps.Lineage,
 			topology:   deps.Opposite,
-			directions: env.directions,
+			directions: l.pair.directions,
 			earlier:    offsets.Table[bool]{Store: deps.Store, Name: "topics-before-move"},
 		},
 		listed: &listing{
-			cfg:        cfg,
+			cfg:        l.cfg,
 			source:     deps.Source,
 			topology:   deps.Opposite,
 			own:        gatewaySide,
-			opposite:   env.opposite,
-			directions: env.directions,
+			opposite:   l.pair.opposite,
+			directions: l.pair.directions,
 		},
 	}
-	created.deletions = &deletions{
-		route:      deps.Route,
-		events:     deps.Events,
-		observer:   env.observer,
-		gaps:       env.gaps,
-		own:        env.own,
-		opposite:   env.opposite,
-		directions: env.directions,
-		targetName: deps.TargetName,
-	}
-	created.admission = admission{
-		own:        env.own,
-		opposite:   env.opposite,
-		directions: env.directions,
-		targetName: deps.TargetName,
-		observer:   env.observer,
-		deletions:  created.deletions,
-	}
-	return created
 }
 
 // loadBackoff is the pause after the stored state could not be read.
@@ -196,7 +264,6 @@ const (
 
 // run does the work of the term, until ctx ends.
 func (l *leader) run(ctx context.Context) error {
-	env := l.env
 	for logged := false; ; logged = true {
 		err := l.load(ctx)
 		if err == nil {
@@ -210,15 +277,15 @@ func (l *leader) run(ctx context.Context) error {
 		}
 	}
 
-	defer env.scanner.Wait()
+	defer l.scanner.Wait()
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	interval := env.cfg.WatchInterval
+	interval := l.cfg.WatchInterval
 	loops.Go(func() { l.limitHolds(ctx) })
 	loops.Go(func() { repeat(ctx, interval, l.planEnded, l.checkPromoted) })
-	loops.Go(func() { env.comparer.Run(ctx) })
+	loops.Go(func() { l.comparer.Run(ctx) })
 	loops.Go(func() { backoff.Every(ctx, interval, func() { l.readClusterIDs(ctx) }) })
-	loops.Go(func() { backoff.Every(ctx, interval, func() { env.consumers.refresh(ctx) }) })
+	loops.Go(func() { backoff.Every(ctx, interval, func() { l.consumers.refresh(ctx) }) })
 	loops.Go(func() { l.watchStandby(ctx) })
 	loops.Go(func() { backoff.Every(ctx, rebuildPoll, func() { l.checkRebuilds(ctx) }) })
 	return l.engine.Run(ctx)
@@ -237,22 +304,22 @@ func (l *leader) load(ctx context.Context) error {
 	if err := l.plans.Load(ctx); err != nil {
 		return err
 	}
-	if err := l.env.promotions.Load(ctx); err != nil {
+	if err := l.records.Load(ctx); err != nil {
 		return err
 	}
-	if err := l.env.gaps.Read(ctx); err != nil {
+	if err := l.gaps.Read(ctx); err != nil {
 		return err
 	}
-	if err := l.env.registry.Load(ctx); err != nil {
+	if err := l.registry.Load(ctx); err != nil {
 		return err
 	}
-	_ = l.env.watcher.Foreign.LoadProgress(ctx) // a failover does not need it, and watchStandby repeats a failed read
+	_ = l.watcher.Foreign.LoadProgress(ctx) // a failover does not need it, and watchStandby repeats a failed read
 
-	stored := l.env.own.snapshot()
+	stored := l.own.snapshot()
 	hasHistory := len(stored.plans.All())+len(stored.Records) > 0
-	if hasHistory || l.env.Route.Direction == route.Reverse {
+	if hasHistory || l.route.Direction == route.Reverse {
 		// The first status and the first group sync need the topics. checkPromoted repeats a failed call.
-		_ = l.env.own.listTopics(ctx)
+		_ = l.own.listTopics(ctx)
 	}
 	close(l.loaded)
 	return nil
@@ -261,30 +328,30 @@ func (l *leader) load(ctx context.Context) error {
 // checkPromoted updates what the status shows about the promoted topics.
 func (l *leader) checkPromoted(ctx context.Context) {
 	// The parts are independent, so all run even if one fails.
-	parts := []func(context.Context) error{l.env.own.listTopics, l.env.gaps.Read, l.updateListing, l.env.watcher.CheckSource}
+	parts := []func(context.Context) error{l.own.listTopics, l.gaps.Read, l.updateListing, l.watcher.CheckSource}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
 			l.log.Debug("failed to check the promoted topics; retrying", "error", err)
 		}
 	}
-	l.env.watcher.ReportWrites()
+	l.watcher.ReportWrites()
 }
 
 func (l *leader) checkRebuilds(ctx context.Context) {
-	if err := (rebuildWatcher{l.env}).update(ctx); err != nil {
+	if err := l.rebuilds.update(ctx); err != nil {
 		l.log.Debug("failed to check the progress of the rebuilt topics; retrying", "error", err)
 	}
 }
 
 // watchStandby looks for foreign records and duplicates on the target, until ctx ends.
 func (l *leader) watchStandby(ctx context.Context) {
-	for pause := time.Duration(0); backoff.Sleep(ctx, max(pause, standbyWatchFactor*l.env.cfg.WatchInterval)); {
-		if err := l.env.watcher.Foreign.Check(ctx, false); err != nil {
+	for pause := time.Duration(0); backoff.Sleep(ctx, max(pause, standbyWatchFactor*l.cfg.WatchInterval)); {
+		if err := l.watcher.Foreign.Check(ctx, false); err != nil {
 			l.log.Debug("failed to check the standby for records of applications; retrying", "error", err)
 		}
 
 		pause = 0
-		mirrored, _ := l.env.observer.LastTopics()
+		mirrored, _ := l.observer.LastTopics()
 		for _, topic := range mirrored {
 			pause += time.Duration(topic.Partitions) * standbyPausePerPartition
 		}
@@ -293,30 +360,30 @@ func (l *leader) watchStandby(ctx context.Context) {
 
 // searchStarted runs the first search of watchStandby for the partitions that have started.
 func (l *leader) searchStarted(ctx context.Context, observed *observe.Observation) {
-	ctx, cancel := context.WithTimeout(ctx, l.env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, l.cfg.ReadTimeout)
 	defer cancel()
-	if err := l.env.watcher.Foreign.CheckStarted(ctx, observed); err != nil {
+	if err := l.watcher.Foreign.CheckStarted(ctx, observed); err != nil {
 		l.log.Debug("failed the first search of the standby; the periodic search retries", "error", err)
 	}
 }
 
 // readClusterIDs updates the cluster IDs that the gateways get. The status reports a failure with another condition.
 func (l *leader) readClusterIDs(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, l.env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, l.cfg.ReadTimeout)
 	defer cancel()
-	_ = l.env.own.gatewaySide().ReadClusterIDs(ctx)
+	_ = l.own.gatewaySide().ReadClusterIDs(ctx)
 }
 
 // limitHolds aborts each hold that is overdue, until ctx ends. It does not depend on the plan, whose attempt may hang.
 func (l *leader) limitHolds(ctx context.Context) {
-	for logged := ""; backoff.Sleep(ctx, l.env.cfg.Poll); {
-		v := l.env.registry.Await(ctx, time.Hour, func(v *gateways.View) bool { return v.Hold != nil })
+	for logged := ""; backoff.Sleep(ctx, l.cfg.Poll); {
+		v := l.registry.Await(ctx, time.Hour, func(v *gateways.View) bool { return v.Hold != nil })
 		abort := v.Overdue()
 		if abort == nil {
 			continue
 		}
-		limited, cancel := context.WithTimeout(ctx, l.env.cfg.ReadTimeout)
-		err := l.env.registry.Abort(limited, v.Generation, *abort)
+		limited, cancel := context.WithTimeout(ctx, l.cfg.ReadTimeout)
+		err := l.registry.Abort(limited, v.Generation, *abort)
 		if err != nil && abort.Plan != logged {
 			logged = abort.Plan
 			l.log.Warn("failed to resume the clients that the gateways have paused; retrying",
@@ -329,16 +396,16 @@ func (l *leader) limitHolds(ctx context.Context) {
 
 // updateListing publishes the changes that no step has made, such as the removal of a direction's last topic.
 func (l *leader) updateListing(ctx context.Context) error {
-	if l.env.Route.Direction == route.Reverse {
+	if l.route.Direction == route.Reverse {
 		return nil
 	}
-	return l.env.own.listing().settle(ctx, "")
+	return l.own.listing().settle(ctx, "")
 }
 
 func (l *leader) cancel(ctx context.Context, id, reason string) (Plan, error) {
 	canceled, err := l.engine.Cancel(ctx, id, reason)
 	if errors.Is(err, plan.ErrCommitted) {
-		return Plan{}, finding.Refusal(l.env.Route.ID().Name, status.CutoverInProgress, id, status.InCancel)
+		return Plan{}, finding.Refusal(l.route.ID().Name, status.CutoverInProgress, id, status.InCancel)
 	}
 	if err != nil {
 		return Plan{}, err
@@ -363,11 +430,11 @@ func (l *leader) restore(ctx context.Context, documents offsets.Documents, liste
 	if err := plan.OmitRunning[planData](ctx, documents); err != nil {
 		return err
 	}
-	err := l.env.promotions.Restore(ctx, documents, listed, func() error {
+	err := l.records.Restore(ctx, documents, listed, func() error {
 		var writes errgroup.Group
 		for name, text := range documents {
 			writes.Go(func() error {
-				if err := l.env.Store.SwapDocument(ctx, name, nil, text); !errors.Is(err, offsets.ErrConflict) {
+				if err := l.state.SwapDocument(ctx, name, nil, text); !errors.Is(err, offsets.ErrConflict) {
 					return err
 				}
 				return nil
@@ -381,17 +448,22 @@ func (l *leader) restore(ctx context.Context, documents offsets.Documents, liste
 
 	// The documents are stored, so each component must read them even if another one fails.
 	plansErr := l.plans.Reload(ctx)
-	gapsErr := l.env.gaps.Read(ctx)
-	gatewaysErr := l.env.registry.Load(ctx)
+	gapsErr := l.gaps.Read(ctx)
+	gatewaysErr := l.registry.Load(ctx)
 	return errors.Join(plansErr, gapsErr, gatewaysErr)
 }
 
 // gatewayCutovers implements gateways.Cutovers.
-type gatewayCutovers struct{ env *environment }
+type gatewayCutovers struct {
+	lineage  Lineage
+	records  *topicstate.Store
+	registry *gateways.Registry
+	pair     *directionPair
+}
 
 // Opposite implements gateways.Cutovers.
 func (c gatewayCutovers) Opposite() (other *gateways.Direction, exists bool) {
-	opposite, exists := c.env.opposite()
+	opposite, exists := c.pair.opposite()
 	if opposite == nil {
 		return nil, exists
 	}
@@ -399,13 +471,13 @@ func (c gatewayCutovers) Opposite() (other *gateways.Direction, exists bool) {
 }
 
 // HasPlans implements gateways.Cutovers.
-func (c gatewayCutovers) HasPlans() bool { return len(c.env.own.snapshot().plans.All()) > 0 }
+func (c gatewayCutovers) HasPlans() bool { return len(c.pair.own.snapshot().plans.All()) > 0 }
 
 // WithoutGateways implements gateways.Cutovers.
 func (c gatewayCutovers) WithoutGateways() string {
-	for _, running := range c.env.own.snapshot().plans.Running() {
+	for _, running := range c.pair.own.snapshot().plans.Running() {
 		used := running.Data.procedure()
-		skipsSwitch := used.WithGateways != nil && !c.env.registry.View().Moved()
+		skipsSwitch := used.WithGateways != nil && !c.registry.View().Moved()
 		if skipsSwitch || used.Move.Back {
 			return running.ID
 		}
@@ -415,7 +487,7 @@ func (c gatewayCutovers) WithoutGateways() string {
 
 // LostPromotions implements gateways.Cutovers.
 func (c gatewayCutovers) LostPromotions(ctx context.Context, allRoutes bool) ([]string, error) {
-	listed, err := c.env.Lineage.SelectedPromoted(ctx, allRoutes)
-	stored := c.env.promotions.Table().Promoted
+	listed, err := c.lineage.SelectedPromoted(ctx, allRoutes)
+	stored := c.records.Table().Promoted
 	return slices.DeleteFunc(listed, func(name string) bool { return stored[name] != nil }), err
 }

@@ -150,7 +150,7 @@ func (m *Manager) AbandonRebuild(ctx context.Context, topic string) (bool, error
 	if err != nil {
 		return false, err
 	}
-	return rebuildWatcher{current.env}.abandon(ctx, topic)
+	return current.rebuilds.abandon(ctx, topic)
 }
 
 // Plans lists the stored plans, oldest first, without their reports. After a failback, they include the plans of the
@@ -199,18 +199,18 @@ func (m *Manager) Placement(ctx context.Context, discover bool) (Placement, erro
 
 	var discoveryErr error
 	if discover {
-		discoveryErr = current.env.observer.Discover(ctx)
+		discoveryErr = current.observer.Discover(ctx)
 	}
-	if err = current.env.own.listTopics(ctx); err != nil {
+	if err = current.own.listTopics(ctx); err != nil {
 		return Placement{}, err
 	}
 
-	lost, err := current.env.Selection.LostPromotions(ctx)
+	lost, err := current.selection.LostPromotions(ctx)
 	if err != nil {
 		return Placement{}, err
 	}
 
-	placement := placementOf(current.env.own.snapshot(), lost, m.deps.Route.Direction)
+	placement := placementOf(current.own.snapshot(), lost, m.deps.Route.Direction)
 	if discoveryErr != nil { // a promote can be repeated after its source was shut down
 		placement.DiscoveryError = discoveryErr.Error()
 	}
@@ -223,9 +223,10 @@ func (m *Manager) TopicHistory(ctx context.Context, name string) (TopicHistory, 
 	if err != nil {
 		return TopicHistory{}, err
 	}
-	own := current.env.own.snapshot()
+	own := current.own.snapshot()
 	if current.deletions.claims(name) { // the generation is the one that the addition of the topic stores
-		return TopicHistory{Known: true, Direction: own.direction, Generation: current.env.directions().stateOf(name).Generation + 1}, nil
+		last := current.pair.directions().stateOf(name)
+		return TopicHistory{Known: true, Direction: own.direction, Generation: last.Generation + 1}, nil
 	}
 	if found, recorded := historyOf(own, name); recorded || own.direction == route.Reverse {
 		return found, nil
@@ -239,7 +240,7 @@ func (m *Manager) TopicHistory(ctx context.Context, name string) (TopicHistory, 
 		return TopicHistory{Known: true, Direction: route.Forward}, nil
 	}
 
-	topic, err := current.env.own.newTopics().describeOne(ctx, name, m.deps.TargetName(name))
+	topic, err := current.own.newTopics().describeOne(ctx, name, m.deps.TargetName(name))
 	if side, _ := topic.activeSide(true); side == topicstate.Target {
 		return TopicHistory{Known: true, Direction: route.Reverse}, nil
 	}
@@ -249,7 +250,7 @@ func (m *Manager) TopicHistory(ctx context.Context, name string) (TopicHistory, 
 // Promotions lists the promoted topics, sorted. It does no I/O, and returns false until the leader has read them.
 func (m *Manager) Promotions() ([]Promotion, bool) {
 	if current := m.loaded(); current != nil {
-		return listPromotions(current.env.promotions.Table()), true
+		return listPromotions(current.records.Table()), true
 	}
 	return nil, false
 }
@@ -261,7 +262,7 @@ func (m *Manager) DescribePromotions(ctx context.Context) ([]Promotion, error) {
 		return nil, err
 	}
 
-	all := listPromotions(current.env.promotions.Table())
+	all := listPromotions(current.records.Table())
 	var failedBack []string
 	for i := range all {
 		if all[i].FailedBack {
@@ -269,7 +270,7 @@ func (m *Manager) DescribePromotions(ctx context.Context) ([]Promotion, error) {
 		}
 	}
 
-	records, err := topicconfig.Records(current.env.Store).Get(ctx, failedBack)
+	records, err := topicconfig.Records(current.state).Get(ctx, failedBack)
 	if err != nil {
 		return nil, fmt.Errorf("read the original configs of the topics: %w", err)
 	}
@@ -308,7 +309,7 @@ func (m *Manager) Comparison(assigned []string) status.Comparison {
 	if current == nil {
 		return status.Comparison{}
 	}
-	return current.env.comparer.Comparison(assigned, failoverConflicts(current.env.directions()))
+	return current.comparer.Comparison(assigned, failoverConflicts(current.pair.directions()))
 }
 
 // Compare renews the observation of Comparison. It also repeats a round of group sync that has found a partition starting.
@@ -318,12 +319,11 @@ func (m *Manager) Compare(ctx context.Context) {
 	if current == nil {
 		return
 	}
-	env := current.env
-	env.comparer.Refresh(ctx)
+	current.comparer.Refresh(ctx)
 
 	starting := func(group groupsync.Group) bool { return group.Problem == groupsync.NotMirroring }
-	if synced := env.lastSync(); synced != nil && slices.ContainsFunc(synced.Groups, starting) {
-		_, _ = env.Groups.SyncNow(ctx, groupsync.Request{}) // after an error, the previous round stays in the status
+	if synced := current.groups.last(); synced != nil && slices.ContainsFunc(synced.Groups, starting) {
+		_, _ = current.groups.SyncNow(ctx, groupsync.Request{}) // after an error, the previous round stays in the status
 	}
 }
 
@@ -331,7 +331,7 @@ func (m *Manager) Compare(ctx context.Context) {
 // and m may be nil.
 func (m *Manager) HandleVerdict(verdict *status.Route) {
 	if current := m.loaded(); current != nil {
-		current.env.comparer.HandleVerdict(verdict)
+		current.comparer.HandleVerdict(verdict)
 	}
 }
 
@@ -342,7 +342,7 @@ func (m *Manager) Gaps() *gaps.Service {
 		if err != nil {
 			return nil, err
 		}
-		return current.env.watcher, nil
+		return current.watcher, nil
 	}}
 }
 
@@ -357,7 +357,7 @@ func (m *Manager) Gateways() *gateways.Service {
 			if err != nil {
 				return nil, err
 			}
-			return current.env.own.gatewaySide(), nil
+			return current.own.gatewaySide(), nil
 		},
 		Current: m.currentGateways,
 	}
@@ -365,7 +365,7 @@ func (m *Manager) Gateways() *gateways.Service {
 
 func (m *Manager) currentGateways() *gateways.Direction {
 	if current := m.loaded(); current != nil {
-		return current.env.own.gatewaySide()
+		return current.own.gatewaySide()
 	}
 	return nil
 }
@@ -376,7 +376,7 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 	if err != nil {
 		return groupsync.Cutovers{}, err
 	}
-	now := current.env.own.snapshot()
+	now := current.own.snapshot()
 	rules := groupsync.Cutovers{
 		Promoted:   map[string]bool{},
 		Settled:    map[string]bool{},
@@ -404,7 +404,7 @@ func (m *Manager) Activity(ctx context.Context) (route.Activity, error) {
 	if err != nil {
 		return route.Activity{}, err
 	}
-	both := current.env.directions()
+	both := current.pair.directions()
 	hasAll := both.own.direction == route.Forward || both.opposite != nil && both.opposite.idle() && !both.own.ended()
 	return route.Activity{Ended: both.own.copiesNothing(), Idle: both.own.idle(), Partial: !hasAll}, nil
 }
@@ -415,16 +415,16 @@ func (m *Manager) Usage(ctx context.Context) (companion.Usage, error) {
 	if err != nil {
 		return companion.Usage{}, err
 	}
-	if err = current.env.own.listTopics(ctx); err != nil {
+	if err = current.own.listTopics(ctx); err != nil {
 		return companion.Usage{}, err
 	}
-	return currentUsage(current.env), nil
+	return current.steps.usage.currentUsage(), nil
 }
 
 // Sides returns Neighbor.Sides for the other routes. It does no I/O.
 func (m *Manager) Sides() *Sides {
 	if current := m.loaded(); current != nil {
-		return current.env.directions().sides()
+		return current.pair.directions().sides()
 	}
 	return nil
 }
@@ -433,7 +433,7 @@ func (m *Manager) Sides() *Sides {
 // describes them, so no other component reports them as not mirrored. It does no I/O.
 func (m *Manager) Resuming() map[string]bool {
 	if current := m.loaded(); current != nil {
-		return current.env.directions().resuming()
+		return current.pair.directions().resuming()
 	}
 	return nil
 }
@@ -475,7 +475,7 @@ func (m *Manager) Deleted(ctx context.Context) (map[string]route.DeletedTopic, e
 	if err != nil {
 		return nil, err
 	}
-	both := current.env.directions()
+	both := current.pair.directions()
 	all := map[string]route.DeletedTopic{}
 	for name, deletion := range both.deletedOn(topicstate.Source) {
 		// The state on the other cluster must not add a topic that the file does not select.
@@ -493,20 +493,20 @@ func (m *Manager) Added(ctx context.Context) {
 	if current == nil {
 		return
 	}
-	if _, exists := current.env.opposite(); !exists && len(current.env.promotions.Table().Records) == 0 {
+	if _, exists := current.pair.opposite(); !exists && len(current.records.Table().Records) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.ReadTimeout)
 	defer cancel()
-	if current.env.own.listTopics(ctx) == nil {
-		_ = current.env.publish(ctx)
+	if current.own.listTopics(ctx) == nil {
+		_ = current.pair.publish(ctx)
 	}
 }
 
 // MirroredBack reports whether the opposite direction is known to mirror a target topic. It does no I/O.
 func (m *Manager) MirroredBack(target string) bool {
 	current := m.loaded()
-	return current != nil && current.env.directions().mirrorsBack(target)
+	return current != nil && current.pair.directions().mirrorsBack(target)
 }
 
 // OppositeHas reports whether the opposite direction is known to mirror a source topic's copy, or to have a newer record that
@@ -516,7 +516,7 @@ func (m *Manager) OppositeHas(topic string) bool {
 	if current == nil {
 		return false
 	}
-	both := current.env.directions()
+	both := current.pair.directions()
 	if state := both.stateOf(topic); state.Phase != topicstate.None {
 		return state.Stopped()
 	}
@@ -529,7 +529,7 @@ func (m *Manager) RetiredByOpposite(topics []string) []string {
 	if current == nil {
 		return nil
 	}
-	both := current.env.directions()
+	both := current.pair.directions()
 	return slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
 		return !both.stateOf(name).Is(topicstate.Source, topicstate.Retired)
 	})
@@ -564,5 +564,5 @@ func (m *Manager) RestoreDocuments(
 	if err = current.restore(ctx, maps.Clone(saved), listed); err != nil {
 		return nil, fmt.Errorf("restore the promotions and the other tables: %w", err)
 	}
-	return func(topic string) bool { return current.env.promotions.Table().Promoted[topic] != nil }, nil
+	return func(topic string) bool { return current.records.Table().Promoted[topic] != nil }, nil
 }

@@ -28,9 +28,9 @@ func newCollector(of route.Route, leading func() *leader) prometheus.CollectorFu
 		if current == nil {
 			return
 		}
-		now := current.env.own.snapshot()
+		now := current.own.snapshot()
 		counts := map[string]float64{}
-		if view := current.env.registry.View(); view.Owned() {
+		if view := current.registry.View(); view.Owned() {
 			for _, g := range view.List("") {
 				counts[g.State]++
 			}

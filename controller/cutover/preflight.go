@@ -4,8 +4,11 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/standby"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/observe"
@@ -15,10 +18,19 @@ import (
 
 // This file has the checks of a request as a whole: procedure.Preflight and procedure.CheckRoutes.
 
+// limitChecker reports the limits of the readiness that concern a plan.
+type limitChecker struct {
+	readTimeout time.Duration
+	inventory   Inventory
+	ignored     func() []status.Ignore
+	observer    *observe.Observer
+	comparer    *standby.Comparer
+}
+
 // limits returns the limits of the readiness that concern the observed topics, and that no check has reported. It reads the
 // status again, because group sync and the inventory may have run since the observation.
-func limits(env *environment, try *attempt, observed *observe.Observation) finding.Set {
-	observed = env.observer.WithLastStatus(observed)
+func (c *limitChecker) limits(try *attempt, observed *observe.Observation) finding.Set {
+	observed = c.observer.WithLastStatus(observed)
 	found := check.Limits(observed, observed.Status.Limits, try.data.WholeRoute)
 	if try.procedure.Move.Forced {
 		found = found.AsWarnings()
@@ -29,47 +41,47 @@ func limits(env *environment, try *attempt, observed *observe.Observation) findi
 // delayedDifferences warns of the differences in the delayed topics, which the checks of the steps omit. The operator
 // confirms the plan for these topics too, and a failover moves them without another prompt when the delay ends. The
 // plan does not keep the warnings, because the steps then check the topics.
-func delayedDifferences(env *environment, try *attempt) finding.Set {
+func (c *limitChecker) delayedDifferences(try *attempt) finding.Set {
 	if len(try.delayed()) == 0 {
 		return nil
 	}
 	found := check.Equivalent(try.observed)
-	found = append(found, env.comparer.Earlier(try.observed).Except(found)...)
+	found = append(found, c.comparer.Earlier(try.observed).Except(found)...)
 	return found.Except(try.found).AsWarnings()
 }
 
 // checkPromoteLimits makes a promote stop for whatever makes its topics not ready.
-func checkPromoteLimits(_ context.Context, env *environment, try *attempt) error {
+func (c *limitChecker) checkPromoteLimits(_ context.Context, try *attempt) error {
 	try.background.Wait() // for a refresh of the inventory
-	try.add(delayedDifferences(env, try))
-	try.add(limits(env, try, try.observed))
-	try.note(applicationLimits(env, try).Except(try.found))
+	try.add(c.delayedDifferences(try))
+	try.add(c.limits(try, try.observed))
+	try.note(c.applicationLimits(try).Except(try.found))
 	return nil
 }
 
 // recheckLimits repeats checkPromoteLimits as the last check of a step, so that the plan waits for a transient condition.
-func recheckLimits(_ context.Context, env *environment, try *attempt) error {
+func (c *limitChecker) recheckLimits(_ context.Context, try *attempt) error {
 	if try.started() {
-		try.add(limits(env, try, try.undelayed()))
+		try.add(c.limits(try, try.undelayed()))
 	}
 	return nil
 }
 
 // checkFailoverLimits warns of the limits of the readiness. A failover cannot change what the source has, and must not
 // wait.
-func checkFailoverLimits(_ context.Context, env *environment, try *attempt) error {
+func (c *limitChecker) checkFailoverLimits(_ context.Context, try *attempt) error {
 	try.background.Wait()
 	// The command does not trust the status about an outage, and finds out by storing its plan.
-	try.add(check.Outages(env.observer.WithLastStatus(try.observed)))
-	try.add(delayedDifferences(env, try))
-	try.note(limits(env, try, try.observed))
-	try.note(applicationLimits(env, try).AsWarnings().Except(try.notes))
+	try.add(check.Outages(c.observer.WithLastStatus(try.observed)))
+	try.add(c.delayedDifferences(try))
+	try.note(c.limits(try, try.observed))
+	try.note(c.applicationLimits(try).AsWarnings().Except(try.notes))
 	return nil
 }
 
 // applicationLimits returns the limits that depend on the selection of the topics. Only an operator can end them.
-func applicationLimits(env *environment, try *attempt) finding.Set {
-	found := check.Limits(try.observed, check.Applications(try.observed, env.Ignored()), try.data.WholeRoute)
+func (c *limitChecker) applicationLimits(try *attempt) finding.Set {
+	found := check.Limits(try.observed, check.Applications(try.observed, c.ignored()), try.data.WholeRoute)
 	for i := range found {
 		if found[i].Effect == finding.Waits {
 			found[i].Effect = finding.Refuses
@@ -79,21 +91,30 @@ func applicationLimits(env *environment, try *attempt) finding.Set {
 }
 
 // refreshInventory reads the inventory while the dry run continues. The status reports a result that is too old.
-func refreshInventory(ctx context.Context, env *environment, try *attempt) {
-	if env.Inventory == nil {
+func (c *limitChecker) refreshInventory(ctx context.Context, try *attempt) {
+	if c.inventory == nil {
 		return
 	}
 	try.background.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+		ctx, cancel := context.WithTimeout(ctx, c.readTimeout)
 		defer cancel()
-		_ = env.Inventory.Refresh(ctx)
+		_ = c.inventory.Refresh(ctx)
 	})
+}
+
+// routeChecker checks a plan against the configuration and the other routes.
+type routeChecker struct {
+	readTimeout time.Duration
+	source      *boundary.Cluster
+	target      *boundary.Cluster
+	configs     ConfigSyncer
+	topology    Topology
 }
 
 // checkOtherGateways lists the clients that use the plan's topics through the gateways of another route, and that
 // therefore stay on the old cluster. A forced move only warns, and does not wait for new surveys, because the other
 // route must fail over too.
-func checkOtherGateways(ctx context.Context, env *environment, try *attempt) error {
+func (c *routeChecker) checkOtherGateways(ctx context.Context, try *attempt) error {
 	move := try.procedure.Move
 	observed := try.undelayed()
 	old := observed.Route.SourceCluster
@@ -102,7 +123,7 @@ func checkOtherGateways(ctx context.Context, env *environment, try *attempt) err
 	}
 
 	unknown := finding.Warns.On(status.GatewayClientsUnknown)
-	for _, service := range env.Topology.Others().Gateways {
+	for _, service := range c.topology.Others().Gateways {
 		other := service.Current()
 		rule := finding.Warns.On(status.TopicUsedByOtherGateway).AboutRoute(service.Route.ID())
 		if other == nil && !move.Forced {
@@ -128,19 +149,19 @@ func checkOtherGateways(ctx context.Context, env *environment, try *attempt) err
 }
 
 // checkWayBack warns if a later failback would be refused.
-func checkWayBack(_ context.Context, env *environment, try *attempt) {
-	if err := env.Topology.Allows(try.topics()); err != nil {
+func (c *routeChecker) checkWayBack(_ context.Context, try *attempt) {
+	if err := c.topology.Allows(try.topics()); err != nil {
 		try.notes.Add(finding.Warns.On(status.FailbackImpossible), err.Error())
 	}
 }
 
 // checkOtherFailovers is like checkWayBack, but also lists the other routes that have lost the same source.
-func checkOtherFailovers(ctx context.Context, env *environment, try *attempt) {
-	checkWayBack(ctx, env, try)
+func (c *routeChecker) checkOtherFailovers(ctx context.Context, try *attempt) {
+	c.checkWayBack(ctx, try)
 	if try.data.WithSource {
 		return
 	}
-	for _, other := range env.Topology.Others().SameSource {
+	for _, other := range c.topology.Others().SameSource {
 		rule := finding.Warns.On(status.OtherRouteNotMoved).AboutRoute(other.ID())
 		rule.To = other.Target
 		try.notes.Add(rule, "")
@@ -149,33 +170,33 @@ func checkOtherFailovers(ctx context.Context, env *environment, try *attempt) {
 
 // checkOpposite checks that the opposite direction may mirror the topics, that its workers would start them, and that it
 // can fill holes with markers if the route preserves offsets. Other checks report an unreachable source.
-func checkOpposite(ctx context.Context, env *environment, try *attempt) {
-	if err := env.Topology.Check(ctx, try.topics()); err != nil {
+func (c *routeChecker) checkOpposite(ctx context.Context, try *attempt) {
+	if err := c.topology.Check(ctx, try.topics()); err != nil {
 		try.found.Add(finding.Fails.On(status.FailbackImpossible), err.Error())
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.readTimeout)
 	defer cancel()
 
 	// The error is ignored, because a worker also starts a topic if it cannot read the lineage records.
-	obstacles, _ := env.Topology.Obstacles(ctx, try.topics())
+	obstacles, _ := c.topology.Obstacles(ctx, try.topics())
 	for _, topic := range slices.Sorted(maps.Keys(obstacles)) {
 		try.found.AddTopic(finding.Fails.On(status.FailbackImpossible), topic, obstacles[topic].Error())
 	}
 
-	if !env.Target.Filled {
+	if !c.target.Filled {
 		return
 	}
-	if err := env.Source.Client.CheckMarkers(ctx); wire.MarkersRefused(err) {
+	if err := c.source.Client.CheckMarkers(ctx); wire.MarkersRefused(err) {
 		try.notes.Add(finding.Warns.On(status.MarkersRejected), err.Error())
 	}
 }
 
 // checkOwnDirection checks that the workers would start the topics of an undo.
-func checkOwnDirection(ctx context.Context, env *environment, try *attempt) {
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+func (c *routeChecker) checkOwnDirection(ctx context.Context, try *attempt) {
+	ctx, cancel := context.WithTimeout(ctx, c.readTimeout)
 	defer cancel()
-	obstacles, _ := env.Topology.OwnObstacles(ctx, try.topics()) // see checkOpposite
+	obstacles, _ := c.topology.OwnObstacles(ctx, try.topics()) // see checkOpposite
 	for _, topic := range slices.Sorted(maps.Keys(obstacles)) {
 		code, _ := status.HaltCode(obstacles[topic])
 		try.found.AddTopic(finding.Fails.On(code), topic, obstacles[topic].Error())

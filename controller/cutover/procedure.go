@@ -13,29 +13,41 @@ import (
 )
 
 // procedureFor returns the procedure for a route without gateways. It has no steps for an unknown kind.
-func procedureFor(options Options) *procedure {
+func (s *steps) procedureFor(options Options) *procedure {
 	switch options.Kind {
 	case Promote:
 		if options.Reverse {
-			return promoteAndReverse()
+			return s.promoteAndReverse()
 		}
-		return promote()
+		return s.promote()
 	case Failover:
-		return failover()
+		return s.failover()
 	case Failback:
 		if options.Rebuild {
-			return forcedFailback()
+			return s.forcedFailback()
 		}
-		return failback()
+		return s.failback()
 	case Rebuild:
-		return rebuild()
+		return s.rebuild()
 	case Undo:
 		if options.MayRebuild() {
-			return undoAndDiscard()
+			return s.undoAndDiscard()
 		}
-		return undo()
+		return s.undo()
 	case Retire:
-		return retire()
+		return s.retire()
+	}
+	return &procedure{}
+}
+
+// procedureOf returns the procedure of a plan. It has no steps if this release does not know it.
+func (s *steps) procedureOf(data *planData) *procedure {
+	plain := s.procedureFor(data.Options)
+	switch {
+	case !data.movesClients():
+		return plain
+	case plain.WithGateways != nil:
+		return plain.WithGateways()
 	}
 	return &procedure{}
 }
@@ -51,7 +63,7 @@ type procedure struct {
 	// Preflight lists the checks of the request as a whole. The dry run runs them after those of the steps.
 	Preflight []stepFunc
 	// CheckRoutes checks the configuration and the other routes. It runs last, even if a cluster is unreachable.
-	CheckRoutes func(context.Context, *environment, *attempt)
+	CheckRoutes func(context.Context, *attempt)
 	// KeepsForecast is true if the result of the dry run is the report, because no step repeats the checks.
 	KeepsForecast bool
 
@@ -100,8 +112,8 @@ type step struct {
 }
 
 type (
-	observeFunc func(context.Context, *environment, *attempt) (*observe.Observation, error)
-	stepFunc    func(context.Context, *environment, *attempt) error
+	observeFunc func(context.Context, *attempt) (*observe.Observation, error)
+	stepFunc    func(context.Context, *attempt) error
 )
 
 // NothingChanged is the part of Plan.Reason for a plan that has stopped before the first step that commits.
@@ -116,27 +128,27 @@ func (p *procedure) step(name string) step {
 }
 
 // run makes one attempt at the step.
-func (s step) run(ctx context.Context, env *environment, try *attempt) (err error) {
+func (s step) run(ctx context.Context, try *attempt) (err error) {
 	if s.Observe != nil {
-		if try.observed, err = s.Observe(ctx, env, try); err != nil {
+		if try.observed, err = s.Observe(ctx, try); err != nil {
 			return err
 		}
 	}
 	for _, next := range slices.Concat(s.Rechecks, s.Checks) {
-		if err = next(ctx, env, try); err != nil || check.Unreachable(try.found) {
+		if err = next(ctx, try); err != nil || check.Unreachable(try.found) {
 			return err
 		}
 	}
 	if s.Do == nil || try.blocked() {
 		return nil
 	}
-	return s.Do(ctx, env, try)
+	return s.Do(ctx, try)
 }
 
 // dryRun runs the checks and the previews of all steps on one observation. It also precedes the start of each plan.
-func (p *procedure) dryRun(ctx context.Context, env *environment, try *attempt) (err error) {
+func (p *procedure) dryRun(ctx context.Context, try *attempt) (err error) {
 	defer try.background.Wait()
-	if try.observed, err = p.Observe(ctx, env, try); err != nil {
+	if try.observed, err = p.Observe(ctx, try); err != nil {
 		return err
 	}
 
@@ -148,7 +160,7 @@ func (p *procedure) dryRun(ctx context.Context, env *environment, try *attempt) 
 		}
 	}
 	for _, next := range append(all, p.Preflight...) {
-		if err = next(ctx, env, try); err != nil && !plan.IsProgress(err) {
+		if err = next(ctx, try); err != nil && !plan.IsProgress(err) {
 			return err
 		}
 		if check.Unreachable(try.found) { // the other findings would only be consequences
@@ -160,7 +172,7 @@ func (p *procedure) dryRun(ctx context.Context, env *environment, try *attempt) 
 
 // pure returns a check that applies a function to the observation of the topics that are not delayed.
 func pure(decide func(*observe.Observation) finding.Set) stepFunc {
-	return func(_ context.Context, _ *environment, try *attempt) error {
+	return func(_ context.Context, try *attempt) error {
 		try.add(decide(try.undelayed()))
 		return nil
 	}

@@ -12,17 +12,17 @@ import (
 func TestStepsOfTheProcedures(t *testing.T) {
 	t.Parallel()
 	for used, want := range map[*procedure]string{
-		promote():                     "drain groups stop! record! release!",
-		promoteAndReverse():           "prepare drain groups stop! record! release! offsets start!",
-		failover():                    "drain groups stop! record! release!",
-		failback():                    "prepare check delete offsets start!",
-		rebuild():                     "check delete offsets start",
-		undo():                        "offsets start!",
-		undoAndDiscard():              "offsets start! rebuild-delete rebuild-offsets rebuild-start",
-		retire():                      "retire!",
-		promoteWithSwitch():           "ready handoff drain stop! record! release! switch!",
-		promoteAndReverseWithSwitch(): "prepare ready handoff drain stop! record! release! switch! offsets start!",
-		failoverWithSwitch():          "drain groups hold stop! record! release! switch!",
+		outlines.promote():                     "drain groups stop! record! release!",
+		outlines.promoteAndReverse():           "prepare drain groups stop! record! release! offsets start!",
+		outlines.failover():                    "drain groups stop! record! release!",
+		outlines.failback():                    "prepare check delete offsets start!",
+		outlines.rebuild():                     "check delete offsets start",
+		outlines.undo():                        "offsets start!",
+		outlines.undoAndDiscard():              "offsets start! rebuild-delete rebuild-offsets rebuild-start",
+		outlines.retire():                      "retire!",
+		outlines.promoteWithSwitch():           "ready handoff drain stop! record! release! switch!",
+		outlines.promoteAndReverseWithSwitch(): "prepare ready handoff drain stop! record! release! switch! offsets start!",
+		outlines.failoverWithSwitch():          "drain groups hold stop! record! release! switch!",
 	} {
 		missing := strings.Fields(want) // an exclamation mark means that the step commits
 		seen := map[string]bool{}
@@ -49,12 +49,12 @@ func TestVariantsHaveTheStepsOfTheirProcedure(t *testing.T) {
 		base, variant *procedure
 		merged        string // the steps of base whose work the variant does in another step, or never does
 	}{
-		"reverse":                {base: promote(), variant: promoteAndReverse()},
-		"reverse of a switch":    {base: promoteWithSwitch(), variant: promoteAndReverseWithSwitch()},
-		"failback in a reverse":  {base: failback(), variant: promoteAndReverse(), merged: "check delete"},
-		"promote with a switch":  {base: promote(), variant: promote().WithGateways(), merged: "groups"},
-		"reverse with a switch":  {base: promoteAndReverse(), variant: promoteAndReverse().WithGateways(), merged: "groups"},
-		"failover with a switch": {base: failover(), variant: failover().WithGateways()},
+		"reverse":                {base: outlines.promote(), variant: outlines.promoteAndReverse()},
+		"reverse of a switch":    {base: outlines.promoteWithSwitch(), variant: outlines.promoteAndReverseWithSwitch()},
+		"failback in a reverse":  {base: outlines.failback(), variant: outlines.promoteAndReverse(), merged: "check delete"},
+		"promote with a switch":  {base: outlines.promote(), variant: outlines.promote().WithGateways(), merged: "groups"},
+		"reverse with a switch":  {base: outlines.promoteAndReverse(), variant: outlines.promoteAndReverse().WithGateways(), merged: "groups"},
+		"failover with a switch": {base: outlines.failover(), variant: outlines.failover().WithGateways()},
 	} {
 		var want, shared []string
 		for _, s := range row.base.Steps {

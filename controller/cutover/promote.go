@@ -12,13 +12,13 @@ import (
 	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/cutover/standby"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
-	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -30,130 +30,130 @@ import (
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe. procedure.go
 // describes the fields of a procedure and of a step.
-func promote() *procedure {
+func (s *steps) promote() *procedure {
 	return &procedure{
 		Steps: []step{
 			// Waits until the source is idle and completely mirrored. It changes nothing. The next leader watches the
 			// source for a whole quiet period again.
-			drainStep(),
+			s.drainer.drainStep(),
 			// Commits the translated offsets on the target, and checks that the source is still idle. Group sync does the
 			// same all the time, so a repetition is harmless. This is the last step that can time out or be canceled.
-			groupsStep(),
+			s.drainer.groupsStep(),
 			// Marks each topic as promoted in the state, and then removes it from the assignment. If the leader dies in
 			// between, the workers continue until the next leader stops them. That leader keeps the stored promotions.
-			stopStep(),
+			s.stopper.stopStep(),
 			// Fences the workers: seals the checkpoints, so that no worker starts, and raises the producer epoch of each
 			// worker that has not confirmed its stop. It then stores the target offsets at which the copies end. The next
 			// leader finds the fence in place, and reads the same offsets.
-			recordStep(recordAndReport),
+			s.fencer.recordStep(s.fencer.recordAndReport),
 			// Applies the write ACLs and the topic configs that a standby must not have. An error that persists becomes a
 			// warning (attemptRelease). The next leader applies what still differs, and may emit the events a second time.
-			releaseStep(),
+			s.releaser.releaseStep(),
 		},
 		Select:       selector{Mirrored: true, Promoted: chooseForPromote},
-		Observe:      observeForPromote,
-		Preflight:    []stepFunc{checkOtherGateways, checkPromoteLimits},
-		CheckRoutes:  checkWayBack,
+		Observe:      s.drainer.observeForPromote,
+		Preflight:    []stepFunc{s.routeChecker.checkOtherGateways, s.limitChecker.checkPromoteLimits},
+		CheckRoutes:  s.routeChecker.checkWayBack,
 		Move:         gateways.Move{Drained: true},
-		WithGateways: promoteWithSwitch,
+		WithGateways: s.promoteWithSwitch,
 		Texts:        []status.Procedure{status.InPromote},
 		Next:         (*advice).afterPromotion,
 	}
 }
 
 // promoteAndReverse is a promote, followed by a failback that makes the source the standby.
-func promoteAndReverse() *procedure {
+func (s *steps) promoteAndReverse() *procedure {
 	return &procedure{
 		Steps: []step{
 			// Starts the opposite direction without topics. It comes first, so that its failure leaves nothing promoted.
 			// The next leader finds that the direction exists.
-			prepareStep(),
+			s.starter.prepareStep(),
 
 			// The steps of promote.
-			drainStep(),
-			groupsStep(),
-			stopStep(),
-			recordStep(recordAndReport),
-			releaseStep(),
+			s.drainer.drainStep(),
+			s.drainer.groupsStep(),
+			s.stopper.stopStep(),
+			s.fencer.recordStep(s.fencer.recordAndReport),
+			s.releaser.releaseStep(),
 
 			// Gives the opposite direction its checkpoints. The topics are not assigned to it yet, so the next leader can
 			// replace them. If this step ends early, the result is that of a plain promote.
-			reverseOffsetsStep(),
+			s.reverser.reverseOffsetsStep(),
 			// Stores the failback, and then assigns the topics to the opposite direction. The next leader changes no
 			// checkpoint.
-			startOppositeStep(),
+			s.starter.startOppositeStep(),
 		},
 		Select:       selector{Mirrored: true, Promoted: chooseForPromote},
-		Observe:      observeForPromote,
-		Preflight:    []stepFunc{checkOtherGateways, checkPromoteLimits},
-		CheckRoutes:  checkOpposite,
+		Observe:      s.drainer.observeForPromote,
+		Preflight:    []stepFunc{s.routeChecker.checkOtherGateways, s.limitChecker.checkPromoteLimits},
+		CheckRoutes:  s.routeChecker.checkOpposite,
 		Move:         gateways.Move{Drained: true},
-		WithGateways: promoteAndReverseWithSwitch,
+		WithGateways: s.promoteAndReverseWithSwitch,
 		Reverses:     true,
 		Texts:        []status.Procedure{status.InReverse, status.InPromote},
 		Next:         (*advice).afterReverse,
 	}
 }
 
+// drainer has the steps of a promote that wait for the source to be idle and completely mirrored.
+type drainer struct {
+	readTimeout time.Duration
+	quiet       time.Duration
+	groups      groupSync
+	observer    *observe.Observer
+	comparer    *standby.Comparer
+	watcher     *gaps.Watcher
+
+	reader           topicReader
+	selector         topicSelector
+	limitChecker     limitChecker
+	companionChecker companionChecker
+}
+
 // observeForPromote reads what the dry run needs.
-func observeForPromote(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	refreshInventory(ctx, env, try)
-	observed, err := observeWithForecast(ctx, env, try)
+func (d *drainer) observeForPromote(ctx context.Context, try *attempt) (*observe.Observation, error) {
+	d.limitChecker.refreshInventory(ctx, try)
+	observed, err := d.reader.observeWithForecast(ctx, try)
 	if err != nil {
 		return nil, err
 	}
-	observed = withForeignRecords(ctx, env, try, observed)
-	env.comparer.Record(observed)
+	observed = d.withForeignRecords(ctx, try, observed)
+	d.comparer.Record(observed)
 	if observed.Source.Err != nil || observed.Target.Err != nil {
 		return observed, nil //nolint:nilerr // the checks report an unreachable cluster as a blocker
 	}
 	if !try.data.movesClients() { // the time of the group sync then counts towards the quiet period
-		try.memory.growth.Track(observed, time.Now(), env.cfg.Quiet)
+		try.memory.growth.Track(observed, time.Now(), d.quiet)
 	}
-	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	synced, err := d.groups.sync(ctx, try.data.WithSource)
 	return observed.WithGroups(synced), err
 }
 
 // withForeignRecords adds the records that producers have written to the target since the periodic search.
-func withForeignRecords(
-	ctx context.Context, env *environment, try *attempt, observed *observe.Observation,
+func (d *drainer) withForeignRecords(
+	ctx context.Context, try *attempt, observed *observe.Observation,
 ) *observe.Observation {
 	if observed.Source.Err != nil || observed.Target.Err != nil {
 		return observed
 	}
-	limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	limited, cancel := context.WithTimeout(ctx, d.readTimeout)
 	defer cancel()
-	if err := env.watcher.Foreign.Examine(limited, observed); err != nil {
+	if err := d.watcher.Foreign.Examine(limited, observed); err != nil {
 		try.notes.Add(finding.Warns.On(status.ClustersNotCompared), "search {target} for foreign records: "+err.Error())
 	}
-	observed = env.observer.WithKnownGaps(ctx, observed)
+	observed = d.observer.WithKnownGaps(ctx, observed)
 	try.data.setPartitions(observed.IfPromoted(), observed)
 	return observed
 }
 
-// observeWithForecast observes the topics of a new plan, and sets the cutover offsets that they would have now.
-func observeWithForecast(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	observed, err := observeCommitted(ctx, env, try)
-	if err != nil {
-		return nil, err
-	}
-	try.data.WithSource = observed.Source.Err == nil
-	try.data.setPartitions(observed.IfPromoted(), observed)
-	return observed, nil
-}
-
-func drainStep() step {
+func (d *drainer) drainStep() step {
 	return step{
 		Name:        "drain",
 		Description: "Wait until the producers have stopped and {target} has every record",
 		IfStopped:   NothingChanged,
-		Observe:     observeCommitted,
-		Checks:      []stepFunc{pure(check.Drained), checkQuiet},
+		Observe:     d.reader.observeCommitted,
+		Checks:      []stepFunc{pure(check.Drained), d.checkQuiet},
 	}
-}
-
-func observeCommitted(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	return env.observer.Committed(ctx, try.topics())
 }
 
 // errWatching means that a step has not observed the source for long enough.
@@ -161,14 +161,14 @@ const errWatching plan.ProgressError = "checking that the source topics have sto
 
 // checkQuiet waits until the source has not grown for the quiet period, and has no open transaction. The producers may
 // still run during the dry run, which therefore only refuses a transaction that does not end.
-func checkQuiet(ctx context.Context, env *environment, try *attempt) error {
+func (d *drainer) checkQuiet(ctx context.Context, try *attempt) error {
 	observed := try.undelayed()
 	if !try.started() {
-		try.add(check.OpenTransactions(stalledTransactions(ctx, env, observed, env.cfg.Quiet), finding.Refuses))
+		try.add(check.OpenTransactions(d.reader.stalledTransactions(ctx, observed, d.quiet), finding.Refuses))
 		return nil
 	}
 
-	growing, conclusive := try.memory.growth.Track(observed, time.Now(), env.cfg.Quiet)
+	growing, conclusive := try.memory.growth.Track(observed, time.Now(), d.quiet)
 	// The producers come first, because they are the cause of the other findings.
 	try.found = append(check.Quiet(observed, growing), try.found...)
 	if !conclusive {
@@ -177,81 +177,81 @@ func checkQuiet(ctx context.Context, env *environment, try *attempt) error {
 	return nil
 }
 
-// stalledTransactions returns the transactions that stay open for a period. A producer that commits regularly
-// also has open transactions, but the last stable offset of its partitions advances.
-func stalledTransactions(
-	ctx context.Context, env *environment, observed *observe.Observation, period time.Duration,
-) map[route.Partition]route.Offset {
-	open := observed.OpenTransactions()
-	deadline := time.Now().Add(period)
-	for len(open) > 0 && time.Now().Before(deadline) && backoff.Sleep(ctx, env.cfg.Poll) {
-		now := env.observer.Source(ctx, observed.Names()...)
-		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.Of(p).LastStable > stable })
-	}
-	return open
-}
-
-func groupsStep() step {
+func (d *drainer) groupsStep() step {
 	return step{
 		Name:        "groups",
 		Description: "Sync the consumer groups a last time",
 		IfStopped:   NothingChanged,
-		Observe:     syncAndObserve,
-		Rechecks:    []stepFunc{pure(check.Drained), checkQuiet}, // a producer may have started again
-		Checks:      []stepFunc{checkDiscovered, checkGroups, checkCompanion, recheckLimits},
-		Do:          reportGroups,
-		Preview:     reportGroups,
+		Observe:     d.syncAndObserve,
+		Rechecks:    []stepFunc{pure(check.Drained), d.checkQuiet}, // a producer may have started again
+		Checks: []stepFunc{
+			checkDiscovered,
+			d.checkGroups,
+			d.companionChecker.checkCompanion,
+			d.limitChecker.recheckLimits,
+		},
+		Do:      reportGroups,
+		Preview: reportGroups,
 	}
 }
 
 // syncAndObserve reads the logs after the last round of group sync, so that the checks notice a write during that round.
-func syncAndObserve(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	if err := addNewTopics(ctx, env, try); err != nil {
+func (d *drainer) syncAndObserve(ctx context.Context, try *attempt) (*observe.Observation, error) {
+	if err := d.selector.addNewTopics(ctx, try); err != nil {
 		return nil, err
 	}
-	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	synced, err := d.groups.sync(ctx, try.data.WithSource)
 	if err != nil {
 		return nil, err
 	}
-	observed, err := observeCommitted(ctx, env, try)
+	observed, err := d.reader.observeCommitted(ctx, try)
 	if err != nil {
 		return nil, err
 	}
 	return observed.WithGroups(synced), nil
 }
 
-func checkGroups(ctx context.Context, env *environment, try *attempt) error {
+func (d *drainer) checkGroups(ctx context.Context, try *attempt) error {
 	try.add(check.WholeApplications(try.undelayed(), try.Pending, try.data.Accept))
 	observed := try.undelayed()
-	try.add(check.Groups(observed, env.observer.RecordEnds(ctx, observed)))
+	try.add(check.Groups(observed, d.observer.RecordEnds(ctx, observed)))
 	return nil
 }
 
 // reportGroups adds where the groups resume to the report, and updates the partition counts of the plan.
-func reportGroups(_ context.Context, _ *environment, try *attempt) error {
+func reportGroups(_ context.Context, try *attempt) error {
 	observed := try.undelayed()
 	try.addGroups(observed.Groups, observed.Selects, try.procedure.Move.Drained)
 	maps.Copy(try.data.Topics, observed.Topics)
 	return nil
 }
 
-func stopStep() step {
+// stopper has the step "stop".
+type stopper struct {
+	assignment Assignment
+	groups     groupSync
+	observer   *observe.Observer
+	records    *topicstate.Store
+	pair       *directionPair
+}
+
+func (s *stopper) stopStep() step {
 	return step{
 		Name:        "stop",
 		Description: "Mark the topics as promoted, and stop mirroring them",
 		Commits:     true,
-		Do:          stopTopics,
+		Do:          s.stopTopics,
 	}
 }
 
 // stopTopics stores the promotions before it stops the topics, so that a stopped topic cannot be added again.
-func stopTopics(ctx context.Context, env *environment, try *attempt) error {
-	promoted := env.promotions.Table().Promoted
+func (s *stopper) stopTopics(ctx context.Context, try *attempt) error {
+	promoted := s.records.Table().Promoted
 	topics := try.topics()
 	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return promoted[name] != nil })
 	if len(topics) > 0 {
 		// This is the last chance to get the source's log end offsets from the workers.
-		observed, err := env.observer.All(ctx, topics, observe.TargetOnly)
+		observed, err := s.observer.All(ctx, topics, observe.TargetOnly)
 		if err != nil {
 			return err
 		}
@@ -262,27 +262,42 @@ func stopTopics(ctx context.Context, env *environment, try *attempt) error {
 			record.Plan = try.Plan.ID
 			record.At = now
 		}
-		next, err := env.directions().after(topicstate.Promote, observed.Topics)
+		next, err := s.pair.directions().after(topicstate.Promote, observed.Topics)
 		if err != nil {
 			return err
 		}
-		if err := env.promotions.Put(ctx, topicstate.Change{Transitions: next, Promoted: records}); err != nil {
+		if err := s.records.Put(ctx, topicstate.Change{Transitions: next, Promoted: records}); err != nil {
 			return err
 		}
 	}
-	if env.syncsGroups() && !try.data.knowsGroups() { // a long round would continue to commit offsets in the promoted topics
-		env.Groups.Restart()
+	if s.groups.enabled() && !try.data.knowsGroups() { // a long round would continue to commit offsets in the promoted topics
+		s.groups.Restart()
 	}
-	return env.Assignment.Stop(ctx, try.Names())
+	return s.assignment.Stop(ctx, try.Names())
+}
+
+// fencer has the step "record".
+type fencer struct {
+	readTimeout time.Duration
+	stopTimeout time.Duration
+	state       Store
+	target      *boundary.Cluster
+	selection   Selection
+	assignment  Assignment
+	lineage     Lineage
+	observer    *observe.Observer
+	records     *topicstate.Store
+	gaps        *gaps.Table
+	finder      *gaps.Finder
 }
 
 // recordStep returns the step for recordOffsets or recordAndReport.
-func recordStep(do stepFunc) step {
+func (f *fencer) recordStep(do stepFunc) step {
 	return step{
 		Name:        "record",
 		Description: "Block late writes of the workers (until a topic is recreated), and record the cutover offsets",
 		Commits:     true,
-		Observe:     observeStopped,
+		Observe:     f.observeStopped,
 		Rechecks:    []stepFunc{pure(check.Target)},
 		Do:          do,
 		Preview:     previewOffsets,
@@ -291,16 +306,16 @@ func recordStep(do stepFunc) step {
 
 // observeStopped gives the workers time to confirm their stop. Such a worker needs no fence, which would take a target
 // offset.
-func observeStopped(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	if remaining := env.cfg.StopTimeout - time.Since(try.Since); remaining > 0 {
+func (f *fencer) observeStopped(ctx context.Context, try *attempt) (*observe.Observation, error) {
+	if remaining := f.stopTimeout - time.Since(try.Since); remaining > 0 {
 		limited, cancel := context.WithTimeout(ctx, remaining)
 		defer cancel()
-		if err := env.Assignment.Stopped(limited, try.Names()); err != nil && limited.Err() == nil {
+		if err := f.assignment.Stopped(limited, try.Names()); err != nil && limited.Err() == nil {
 			return nil, err
 		}
 	}
 
-	promoted := env.promotions.Table().Promoted
+	promoted := f.records.Table().Promoted
 	topics := try.topics()
 	for name, topic := range topics {
 		if promoted[name] == nil || promoted[name].Target != topic.Target { // a stored plan must not touch other topics
@@ -308,39 +323,39 @@ func observeStopped(ctx context.Context, env *environment, try *attempt) (*obser
 		}
 		topics[name] = observe.TopicOf(promoted[name])
 	}
-	return env.observer.Logs(ctx, topics, observe.TargetOnly)
+	return f.observer.Logs(ctx, topics, observe.TargetOnly)
 }
 
-func recordAndReport(ctx context.Context, env *environment, try *attempt) error {
-	if err := recordOffsets(ctx, env, try); err != nil {
+func (f *fencer) recordAndReport(ctx context.Context, try *attempt) error {
+	if err := f.recordOffsets(ctx, try); err != nil {
 		return err
 	}
-	return reportOffsets(ctx, env, try, try.undelayed())
+	return f.reportOffsets(ctx, try, try.undelayed())
 }
 
 // recordOffsets fences the workers, and stores where the mirrored records end. It needs only the target. A partition
 // that cannot be fenced or read delays only its own topic.
-func recordOffsets(ctx context.Context, env *environment, try *attempt) error {
+func (f *fencer) recordOffsets(ctx context.Context, try *attempt) error {
 	try.add(check.TargetLeaders(try.observed))
-	parts, err := fenceWorkers(ctx, env, try)
+	parts, err := f.fenceWorkers(ctx, try)
 	if err != nil {
 		return err
 	}
 	parts = withoutTopics(parts, try.delayed())
-	try.add(readEndings(ctx, env.Target, parts, env.Selection.Permit))
+	try.add(readEndings(ctx, f.target, parts, f.selection.Permit))
 	parts = withoutTopics(parts, try.delayed())
 
 	try.observed = try.undelayed().WithSealed(parts)
 	if len(try.observed.Topics) == 0 {
 		return nil
 	}
-	if err = storeEndings(ctx, env.promotions, env.gaps, try.observed, parts); err != nil {
+	if err = storeEndings(ctx, f.records, f.gaps, try.observed, parts); err != nil {
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, f.readTimeout)
 	defer cancel()
-	if err := env.Lineage.Record(ctx); err != nil { // a failover must not wait for a group coordinator
+	if err := f.lineage.Record(ctx); err != nil { // a failover must not wait for a group coordinator
 		try.found.Add(finding.Warns.On(status.PromotionNotMarked), err.Error())
 	}
 	return nil
@@ -351,16 +366,16 @@ func withoutTopics(parts []boundary.CutPartition, topics map[string]bool) []boun
 }
 
 // fenceWorkers fences the partitions, and returns them with their sealed checkpoints.
-func fenceWorkers(ctx context.Context, env *environment, try *attempt) (parts []boundary.CutPartition, err error) {
+func (f *fencer) fenceWorkers(ctx context.Context, try *attempt) (parts []boundary.CutPartition, err error) {
 	observed := try.undelayed()
 	targets := map[route.Partition]route.Partition{}
 	for _, p := range observed.Partitions {
 		// Stored state must not fence the producers of other topics.
-		if to := observed.TargetOf(p); env.Selection.Permit(p.Topic, to.Topic) == nil {
+		if to := observed.TargetOf(p); f.selection.Permit(p.Topic, to.Topic) == nil {
 			targets[p] = to
 		}
 	}
-	results := boundary.Fence(ctx, env.Store, env.Target, targets)
+	results := boundary.Fence(ctx, f.state, f.target, targets)
 
 	unfenced := map[string]string{} // the reasons, by worker
 	for _, p := range observed.Partitions {
@@ -384,7 +399,7 @@ func fenceWorkers(ctx context.Context, env *environment, try *attempt) (parts []
 	}
 
 	if len(unfenced) > 0 { // the end of a worker's session is then the best evidence that it has stopped
-		if err = env.Assignment.Stopped(ctx, try.Names()); err != nil {
+		if err = f.assignment.Stopped(ctx, try.Names()); err != nil {
 			return nil, err
 		}
 	}
@@ -453,31 +468,31 @@ func storeEndings(
 
 // reportOffsets adds the cutover offsets of recorded topics to the report. If the source was reachable at the start,
 // it first compares both logs.
-func reportOffsets(ctx context.Context, env *environment, try *attempt, observed *observe.Observation) (err error) {
+func (f *fencer) reportOffsets(ctx context.Context, try *attempt, observed *observe.Observation) (err error) {
 	if len(observed.Topics) == 0 {
 		return nil
 	}
 	var proven map[route.Partition]boundary.Boundary
 	if try.data.WithSource { // the watcher repeats the measurement of a partition that has failed
-		if observed, err = env.observer.Logs(ctx, observed.Topics, observe.BothClusters); err != nil {
+		if observed, err = f.observer.Logs(ctx, observed.Topics, observe.BothClusters); err != nil {
 			return err
 		}
-		measured, err := env.finder.Measure(ctx, observed, gaps.ForReport)
+		measured, err := f.finder.Measure(ctx, observed, gaps.ForReport)
 		if err != nil {
 			return err
 		}
 		proven = measured.Boundaries
 	}
 
-	promoted := env.promotions.Table().Select(observed.Selects)
-	try.data.setPartitions(promoted, observed.WithGaps(env.gaps.Known()))
-	try.add(check.Gaps(observed.WithGaps(env.gaps.Known()), finding.Warns))
+	promoted := f.records.Table().Select(observed.Selects)
+	try.data.setPartitions(promoted, observed.WithGaps(f.gaps.Known()))
+	try.add(check.Gaps(observed.WithGaps(f.gaps.Known()), finding.Warns))
 	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven})
 	try.add(check.UnknownTails(promoted, try.procedure.Move.Forced))
 	return nil
 }
 
-func previewOffsets(_ context.Context, _ *environment, try *attempt) error {
+func previewOffsets(_ context.Context, try *attempt) error {
 	observed := try.undelayed()
 	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: observed.IfPromoted()})
 	return nil
@@ -491,13 +506,26 @@ func checkOffsets(try *attempt, measured *gaps.Measurement) {
 	}
 }
 
-func releaseStep() step {
+// releaser has the step "release".
+type releaser struct {
+	readTimeout time.Duration
+	events      *events.Log
+	selection   Selection
+	configs     ConfigSyncer
+	inventory   Inventory
+	ignored     func() []status.Ignore
+	own         direction
+
+	mover gatewayMover
+}
+
+func (r *releaser) releaseStep() step {
 	return step{
 		Name:        "release",
 		Description: "Apply the topic configs and the ACLs that were withheld",
 		Commits:     true,
-		Do:          release,
-		Preview:     previewRelease,
+		Do:          r.release,
+		Preview:     r.previewRelease,
 	}
 }
 
@@ -507,17 +535,17 @@ const releaseAttempts = 5
 
 // release applies the topic configs and ACLs that were withheld, lets the companion follow, and emits a topic_promoted
 // event for each topic. It follows the fence, so that the records of applications come after all mirrored records.
-func release(ctx context.Context, env *environment, try *attempt) error {
-	if err := attemptRelease(ctx, env, try); err != nil {
+func (r *releaser) release(ctx context.Context, try *attempt) error {
+	if err := r.attemptRelease(ctx, try); err != nil {
 		return err
 	}
-	followTopics(ctx, env.own, try)
-	if err := moveWithoutGateways(ctx, env, try); err != nil {
+	followTopics(ctx, r.own, try)
+	if err := r.mover.moveWithoutGateways(ctx, try); err != nil {
 		return err
 	}
 
 	for i, name := range try.Names() {
-		emitForTopic(env.Events, i, events.Event{
+		emitForTopic(r.events, i, events.Event{
 			Type:     events.TopicPromoted,
 			Severity: events.Info,
 			Topic:    name,
@@ -533,7 +561,7 @@ func release(ctx context.Context, env *environment, try *attempt) error {
 //
 // An attempt does not count if the store is unavailable. The plan cannot advance without the store anyway, and it would
 // otherwise finish without the write ACLs as soon as the store returns.
-func attemptRelease(ctx context.Context, env *environment, try *attempt) error {
+func (r *releaser) attemptRelease(ctx context.Context, try *attempt) error {
 	if try.Failures == 0 { // the topics that reach the step later get their own attempts
 		try.memory.releaseErrors = nil
 	}
@@ -541,7 +569,7 @@ func attemptRelease(ctx context.Context, env *environment, try *attempt) error {
 	last := len(earlier) >= releaseAttempts-1
 
 	// The last attempt does not read the source, which may have been lost since the plan started.
-	err := applyWithheld(ctx, env, try, metasync.Request{Cutover: try.Plan.ID, WithSource: try.data.WithSource && !last})
+	err := r.applyWithheld(ctx, try, metasync.Request{Cutover: try.Plan.ID, WithSource: try.data.WithSource && !last})
 	switch {
 	case errors.Is(err, offsets.ErrUnavailable):
 		return err
@@ -556,34 +584,34 @@ func attemptRelease(ctx context.Context, env *environment, try *attempt) error {
 	return nil
 }
 
-func previewRelease(ctx context.Context, env *environment, try *attempt) error {
+func (r *releaser) previewRelease(ctx context.Context, try *attempt) error {
 	if !try.request.DryRun { // the result cannot block the start
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.readTimeout)
 	defer cancel()
-	if err := applyWithheld(ctx, env, try, metasync.Request{WithSource: try.data.WithSource, DryRun: true}); err != nil {
+	if err := r.applyWithheld(ctx, try, metasync.Request{WithSource: try.data.WithSource, DryRun: true}); err != nil {
 		try.found.Add(finding.Warns.On(status.SyncFailed), err.Error())
 	}
 	return nil
 }
 
 // applyWithheld calls ConfigSyncer.Release for the topics of a step, and adds the result to the plan.
-func applyWithheld(ctx context.Context, env *environment, try *attempt, req metasync.Request) error {
-	if env.Configs == nil {
+func (r *releaser) applyWithheld(ctx context.Context, try *attempt, req metasync.Request) error {
+	if r.configs == nil {
 		return nil
 	}
 	req.WholeRoute = try.data.WholeRoute
 	for _, name := range try.Names() {
 		topic := try.data.Topics[name]
-		if err := env.Selection.Permit(name, topic.Target); err != nil {
+		if err := r.selection.Permit(name, topic.Target); err != nil {
 			try.found.Add(finding.Warns.On(status.ConfigDiffers), err.Error())
 			continue
 		}
 		req.Topics = append(req.Topics, metasync.Topic{Source: name, Target: topic.Target, Partitions: topic.Partitions})
 	}
 
-	released, err := env.Configs.Release(ctx, req) // the result also lists what has changed before an error
+	released, err := r.configs.Release(ctx, req) // the result also lists what has changed before an error
 	for i := range released.Changes {
 		try.data.Changes = append(try.data.Changes, differenceOf(&released.Changes[i]))
 	}

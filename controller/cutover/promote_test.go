@@ -38,8 +38,8 @@ func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
 		Ignored: func() []status.Ignore { return nil },
 	})
 	manager.Lead(ctx)
-	env := manager.active().env
-	require.NoError(t, env.gaps.Read(ctx))
+	current := manager.active()
+	require.NoError(t, current.gaps.Read(ctx))
 	names := []string{"bills", "orders"}
 	data := planData{Options: Options{Kind: Promote}, Topics: map[string]observe.Topic{}}
 	promoted := map[string]*topicstate.Promotion{}
@@ -47,13 +47,14 @@ func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
 		promoted[name] = &topicstate.Promotion{Target: name, Partitions: make([]topicstate.Offsets, 1)}
 		data.Topics[name] = observe.TopicOf(promoted[name])
 	}
-	next, err := env.directions().after(topicstate.Promote, data.Topics)
+	next, err := current.pair.directions().after(topicstate.Promote, data.Topics)
 	require.NoError(t, err)
-	require.NoError(t, env.promotions.Put(ctx, topicstate.Change{Transitions: next, Promoted: promoted}))
+	require.NoError(t, current.records.Put(ctx, topicstate.Change{Transitions: next, Promoted: promoted}))
 
-	try := newAttempt(env, &plan.Attempt[planData]{Plan: plan.New(data, names), Step: data.Steps()[0]}, nil)
-	require.NoError(t, recordStep(recordOffsets).run(ctx, env, try))
+	try := current.steps.newAttempt(&plan.Attempt[planData]{Plan: plan.New(data, names), Step: data.Steps()[0]}, nil)
+	fence := &current.steps.fencer
+	require.NoError(t, fence.recordStep(fence.recordOffsets).run(ctx, try))
 	require.Equal(t, map[string]bool{"bills": true}, try.delayed())
-	require.True(t, env.promotions.Table().Promoted["orders"].Recorded)
-	require.False(t, env.promotions.Table().Promoted["bills"].Recorded)
+	require.True(t, current.records.Table().Promoted["orders"].Recorded)
+	require.False(t, current.records.Table().Promoted["bills"].Recorded)
 }

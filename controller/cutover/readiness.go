@@ -44,8 +44,7 @@ type Readiness struct {
 
 // readiness implements Manager.Readiness.
 func readiness(ctx context.Context, current *leader, patterns []string) (Readiness, error) {
-	env := current.env
-	selected, err := matchTopics(ctx, env, patterns, selector{Mirrored: true})
+	selected, err := current.steps.selector.matchTopics(ctx, patterns, selector{Mirrored: true})
 	if err != nil {
 		return Readiness{}, err
 	}
@@ -59,39 +58,39 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 
 	var checks sync.WaitGroup
 	defer checks.Wait()
-	limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	limited, cancel := context.WithTimeout(ctx, current.cfg.ReadTimeout)
 	defer cancel()
-	checks.Go(func() { _ = env.observer.Discover(ctx) })
-	checks.Go(func() { env.registry.AwaitSurvey(limited) })
-	if env.Inventory != nil && len(topics) > 0 {
+	checks.Go(func() { _ = current.observer.Discover(ctx) })
+	checks.Go(func() { current.registry.AwaitSurvey(limited) })
+	if current.inventory != nil && len(topics) > 0 {
 		checks.Go(func() {
-			_ = env.Inventory.Refresh(limited) // the verdict reports a failure
-			result.InventoryReadAt = env.Inventory.ReadAt().UTC()
+			_ = current.inventory.Refresh(limited) // the verdict reports a failure
+			result.InventoryReadAt = current.inventory.ReadAt().UTC()
 		})
 	}
-	if env.Configs != nil && len(topics) > 0 {
-		checks.Go(func() { result.Differences = differences(env.Configs.Plan(limited), topics) })
+	if current.configs != nil && len(topics) > 0 {
+		checks.Go(func() { result.Differences = differences(current.configs.Plan(limited), topics) })
 	}
 
-	observed, err := env.observer.All(ctx, topics, observe.Clusters(len(topics) > 0))
+	observed, err := current.observer.All(ctx, topics, observe.Clusters(len(topics) > 0))
 	if err != nil {
 		return Readiness{}, err
 	}
-	env.comparer.Record(env.observer.WithFillers(ctx, observed))
+	current.comparer.Record(current.observer.WithFillers(ctx, observed))
 	var synced *groupsync.Status
-	if env.syncsGroups() {
-		if synced, err = env.Groups.Status(); err != nil {
+	if current.groups.enabled() {
+		if synced, err = current.groups.Status(); err != nil {
 			return Readiness{}, err
 		}
 	}
 
 	checks.Wait()
-	mirrored, err := env.observer.Topics(ctx)
+	mirrored, err := current.observer.Topics(ctx)
 	if err != nil {
 		return Readiness{}, err
 	}
 	if len(mirrored) > len(topics) { // the verdict also covers the other topics, and those that were just discovered
-		env.comparer.Refresh(ctx)
+		current.comparer.Refresh(ctx)
 	}
 	verdict, err := current.mirror.Status(ctx)
 	if err != nil {
@@ -111,7 +110,7 @@ func failoverConflicts(both directions) finding.Set {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(both.own.mirrored)), maps.Keys(both.own.Promoted))
 	chosen := &selected{names: names, mirrored: both.own.mirrored, both: both}
 	req := &Request{Options: Options{Kind: Failover}}
-	by := failover().Select
+	by := outlines.failover().Select
 	chosen.classify(by)
 	if chosen.repeated(req, by) != nil {
 		return nil

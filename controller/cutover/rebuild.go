@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -26,10 +27,15 @@ import (
 //
 // No step commits, so a failover can cancel the plan at any time. If the leader dies, the next leader repeats the current
 // step. The comments say why that is safe.
-func rebuild() *procedure {
+func (s *steps) rebuild() *procedure {
 	const mayBeDeleted = "the topics may be deleted on {target}, and may not be mirrored until you run " +
 		"`causeway topics rebuild TOPIC --route ROUTE` again"
-	checks := []stepFunc{pure(check.Reachable), pure(check.Leaders), checkMirrored, checkExclusiveTargets}
+	checks := []stepFunc{
+		pure(check.Reachable),
+		pure(check.Leaders),
+		s.copyChecker.checkMirrored,
+		s.copyChecker.checkExclusiveTargets,
+	}
 	return &procedure{
 		Steps: []step{
 			// Changes nothing.
@@ -37,9 +43,9 @@ func rebuild() *procedure {
 				Name:        "check",
 				Description: "Check that only this route uses the topics on {target}",
 				IfStopped:   NothingChanged,
-				Observe:     observeAnyTarget,
+				Observe:     s.copyReplacer.observeAnyTarget,
 				Checks:      checks,
-				Do:          awaitProducers,
+				Do:          s.copyChecker.awaitProducers,
 			},
 			// Stops a topic, compares it, stores its settings, deletes it, and creates it. Each attempt starts from
 			// what the clusters hold. The next leader compares a topic with records again, and creates a missing one
@@ -48,37 +54,37 @@ func rebuild() *procedure {
 				Name:        "delete",
 				Description: "Stop mirroring the topics, compare them, delete them on {target}, and create them again",
 				IfStopped:   mayBeDeleted,
-				Observe:     observeAnyTarget,
+				Observe:     s.copyReplacer.observeAnyTarget,
 				Rechecks:    checks,
-				Do: func(ctx context.Context, env *environment, try *attempt) error {
+				Do: func(ctx context.Context, try *attempt) error {
 					if try.newTarget {
-						return bindNewTarget(ctx, env, try)
+						return s.copyReplacer.bindNewTarget(ctx, try)
 					}
-					return rebuilderOfCopies(env, try).replace(ctx)
+					return s.copyReplacer.rebuilderOfCopies(try).replace(ctx)
 				},
-				Preview: previewRebuild,
+				Preview: s.copyChecker.previewRebuild,
 			},
 			// Replaces the checkpoints and the known gaps. The topics are not assigned, so the next leader can do it again.
 			{
 				Name:        "offsets",
 				Description: "Set the checkpoints to the log start offsets of {source}; route.start does not apply",
 				IfStopped:   mayBeDeleted,
-				Observe:     observeCommitted,
+				Observe:     s.reader.observeCommitted,
 				Rechecks:    checks,
-				Do:          seedFullCopy,
+				Do:          s.copyReplacer.seedFullCopy,
 			},
 			// Assigns the topics. The next leader changes no checkpoint. rebuildWatcher follows the copy from here.
 			{
 				Name:        "start",
 				Description: "Start copying from {source} to {target}, also in paused partitions",
 				IfStopped:   mayBeDeleted,
-				Observe:     observeCommitted,
+				Observe:     s.reader.observeCommitted,
 				Rechecks:    []stepFunc{pure(check.Reachable)},
-				Do:          startFullCopy,
+				Do:          s.copyReplacer.startFullCopy,
 			},
 		},
 		Select:  selector{Mirrored: true, Promoted: chooseForRebuild},
-		Observe: observeAnyTarget,
+		Observe: s.copyReplacer.observeAnyTarget,
 		Texts:   []status.Procedure{status.InRebuild},
 		Next:    (*advice).afterRebuild,
 	}
@@ -98,8 +104,24 @@ func copiesToRebuild(try *attempt) *observe.Observation {
 	return observed.Without(others)
 }
 
+// copyReplacer rebuilds the copies of mirrored topics on the target.
+type copyReplacer struct {
+	readTimeout   time.Duration
+	route         route.Route
+	target        *boundary.Cluster
+	unboundTarget *wire.Client
+	assignment    Assignment
+	own           direction
+	records       *topicstate.Store
+	gaps          *gaps.Table
+	pair          *directionPair
+
+	reader topicReader
+	tools  rebuildTools
+}
+
 // rebuilderOfCopies returns the rebuilder for copiesToRebuild.
-func rebuilderOfCopies(env *environment, try *attempt) *rebuilder {
+func (r *copyReplacer) rebuilderOfCopies(try *attempt) *rebuilder {
 	observed := copiesToRebuild(try)
 	topics := map[string]check.RebuiltTopic{}
 	for name, topic := range observed.Topics {
@@ -112,17 +134,30 @@ func rebuilderOfCopies(env *environment, try *attempt) *rebuilder {
 		}
 	}
 	return &rebuilder{
-		Rebuild: &check.Rebuild{Standby: observed.Target, Active: observed.Source, OnTarget: true, Topics: topics},
-		env:     env,
-		try:     try,
-		owner:   mirroredTopics{env, observed},
-		copying: env.own,
+		Rebuild:      &check.Rebuild{Standby: observed.Target, Active: observed.Source, OnTarget: true, Topics: topics},
+		rebuildTools: &r.tools,
+		try:          try,
+		owner:        mirroredTopics{r, observed},
+		copying:      r.own,
 	}
 }
 
+// copyChecker checks that copies on the target may be deleted.
+type copyChecker struct {
+	quiet     time.Duration
+	state     Store
+	selection Selection
+	topology  Topology
+	observer  *observe.Observer
+	pair      *directionPair
+
+	routeChecker routeChecker
+	copyReplacer copyReplacer
+}
+
 // checkMirrored checks that the target is the standby of the topics.
-func checkMirrored(ctx context.Context, env *environment, try *attempt) error {
-	mirrored, err := env.observer.Topics(ctx)
+func (c *copyChecker) checkMirrored(ctx context.Context, try *attempt) error {
+	mirrored, err := c.observer.Topics(ctx)
 	if err != nil {
 		return err
 	}
@@ -134,9 +169,9 @@ func checkMirrored(ctx context.Context, env *environment, try *attempt) error {
 }
 
 // checkExclusiveTargets checks that no application and no other route uses the target topics.
-func checkExclusiveTargets(ctx context.Context, env *environment, try *attempt) error {
+func (c *copyChecker) checkExclusiveTargets(ctx context.Context, try *attempt) error {
 	observed := copiesToRebuild(try)
-	writers, err := otherWriters(ctx, env, observed)
+	writers, err := c.routeChecker.otherWriters(ctx, observed)
 	if err != nil && !try.newTarget { // a new target cannot be asked until the direction is bound to it
 		try.found.Add(finding.Waits.On(status.RoutesUnknown), err.Error())
 	}
@@ -146,37 +181,37 @@ func checkExclusiveTargets(ctx context.Context, env *environment, try *attempt) 
 	}
 
 	impossible := finding.Fails.On(status.RebuildImpossible)
-	opposite := env.directions().opposite
+	opposite := c.pair.directions().opposite
 	for _, name := range observed.Names() {
 		target := observed.Topics[name].Target
-		if err := env.Selection.Permit(name, target); err != nil { // a stored plan must not delete other topics
+		if err := c.selection.Permit(name, target); err != nil { // a stored plan must not delete other topics
 			try.found.AddTopic(impossible, name, err.Error())
 		}
-		if reason := env.Selection.CopyOnlyByConfig(name); reason != "" { // a reload can follow the stop of the topic
+		if reason := c.selection.CopyOnlyByConfig(name); reason != "" { // a reload can follow the stop of the topic
 			try.found.AddTopic(impossible, name, "it is copy-only, because "+string(reason))
 		}
 		if opposite != nil && opposite.plans.Busy(target) {
 			try.found.AddTopic(finding.Waits.On(status.CutoverInProgress), name, "")
 		}
 	}
-	_, unreadable := boundary.LoadEach(ctx, env.Store, observed.Partitions)
+	_, unreadable := boundary.LoadEach(ctx, c.state, observed.Partitions)
 	for _, p := range observed.Partitions {
 		if err := unreadable[p]; errors.Is(err, offsets.ErrCorrupt) && !errors.Is(err, offsets.ErrMissing) {
 			try.found.AddPartition(impossible, p, err.Error()) // the step "offsets" could not replace it
 		}
 	}
-	rebuilderOfCopies(env, try).checkStandby(ctx, impossible, finding.Refuses.On(status.StandbyInUse))
+	c.copyReplacer.rebuilderOfCopies(try).checkStandby(ctx, impossible, finding.Refuses.On(status.StandbyInUse))
 	return nil
 }
 
 // otherWriters names another route that writes a target topic, by that topic. With an error, the result is incomplete.
-func otherWriters(ctx context.Context, env *environment, observed *observe.Observation) (map[string]string, error) {
-	others := env.Topology.Others()
+func (c *routeChecker) otherWriters(ctx context.Context, observed *observe.Observation) (map[string]string, error) {
+	others := c.topology.Others()
 	writers := map[string]string{}
 	for target, id := range others.Writers {
 		writers[target] = id.Name
 	}
-	if env.Configs == nil || others.Unknown != nil {
+	if c.configs == nil || others.Unknown != nil {
 		return writers, others.Unknown
 	}
 
@@ -186,9 +221,9 @@ func otherWriters(ctx context.Context, env *environment, observed *observe.Obser
 			topics = append(topics, metasync.Topic{Source: name, Target: topic.Target})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.readTimeout)
 	defer cancel()
-	published, err := env.Configs.OtherWriters(ctx, topics)
+	published, err := c.configs.OtherWriters(ctx, topics)
 	maps.Copy(writers, published)
 	return writers, err
 }
@@ -196,14 +231,14 @@ func otherWriters(ctx context.Context, env *environment, observed *observe.Obser
 // awaitProducers lets the quiet period pass between the listing and the last comparison. A producer that still writes to
 // the target then ends the plan with a record that is not listed. The growth of the target would not show that producer,
 // because the workers write too.
-func awaitProducers(_ context.Context, env *environment, try *attempt) error {
-	if time.Since(try.Since) < env.cfg.Quiet {
+func (c *copyChecker) awaitProducers(_ context.Context, try *attempt) error {
+	if time.Since(try.Since) < c.quiet {
 		return plan.ProgressError("checking that no producer writes to the target topics")
 	}
 	return nil
 }
 
-func previewRebuild(ctx context.Context, env *environment, try *attempt) error {
+func (c *copyChecker) previewRebuild(ctx context.Context, try *attempt) error {
 	try.data.WholeRoute = false // the plan never covers future topics
 	if try.found.Has(status.RebuildImpossible) {
 		return nil
@@ -224,14 +259,14 @@ func previewRebuild(ctx context.Context, env *environment, try *attempt) error {
 			try.notes.AddPartition(finding.Refuses.On(status.SpillNotWritten).UnlessAccepted(), p, "")
 		}
 	}
-	previewCopies(ctx, env, try)
+	c.previewCopies(ctx, try)
 	return nil
 }
 
 // previewCopies reports what the deletion of the topics on the target would lose.
-func previewCopies(ctx context.Context, env *environment, try *attempt) {
-	rebuilt := rebuilderOfCopies(env, try)
-	read := env.Topology.Others().ReadFromTarget
+func (c *copyChecker) previewCopies(ctx context.Context, try *attempt) {
+	rebuilt := c.copyReplacer.rebuilderOfCopies(try)
+	read := c.topology.Others().ReadFromTarget
 	for _, name := range rebuilt.ToDelete() {
 		if read[rebuilt.Topics[name].OnStandby] {
 			try.notes.AddTopic(finding.Refuses.On(status.StandbyInUse).UnlessAccepted(), name, "another route mirrors it from {target}")
@@ -241,8 +276,8 @@ func previewCopies(ctx context.Context, env *environment, try *attempt) {
 }
 
 // seedFullCopy replaces the checkpoints and the gaps of the topics, unless a producer has written to the new target topics.
-func seedFullCopy(ctx context.Context, env *environment, try *attempt) error {
-	rebuilt := rebuilderOfCopies(env, try)
+func (r *copyReplacer) seedFullCopy(ctx context.Context, try *attempt) error {
+	rebuilt := r.rebuilderOfCopies(try)
 	rebuilt.checkEmpty()
 	if try.blocked() || len(rebuilt.Topics) == 0 {
 		return nil
@@ -250,7 +285,7 @@ func seedFullCopy(ctx context.Context, env *environment, try *attempt) error {
 	if err := rebuilt.stopWorkers(ctx); err != nil { // an operator may have added a topic again
 		return err
 	}
-	opposite, _ := env.opposite()
+	opposite, _ := r.pair.opposite()
 	if err := rebuilt.forgetSources(ctx, opposite); err != nil {
 		return err
 	}
@@ -263,19 +298,19 @@ func seedFullCopy(ctx context.Context, env *environment, try *attempt) error {
 			returned[name] = &boundary.Returned{}
 		}
 	}
-	if err := env.own.storeCheckpoints(ctx, seeds, replacedTargetsOf(rebuilt.Rebuild)); err != nil {
+	if err := r.own.storeCheckpoints(ctx, seeds, replacedTargetsOf(rebuilt.Rebuild)); err != nil {
 		return err
 	}
-	if err := env.promotions.Put(ctx, topicstate.Change{Returned: returned}); err != nil {
+	if err := r.records.Put(ctx, topicstate.Change{Returned: returned}); err != nil {
 		return err
 	}
-	return env.gaps.Change(ctx, rebuilt.Names(), func(name string, _ []offsets.Gap) []offsets.Gap {
+	return r.gaps.Change(ctx, rebuilt.Names(), func(name string, _ []offsets.Gap) []offsets.Gap {
 		return rebuilt.RemainingGaps(name)
 	})
 }
 
 // startFullCopy resumes the topics.
-func startFullCopy(ctx context.Context, env *environment, try *attempt) error {
+func (r *copyReplacer) startFullCopy(ctx context.Context, try *attempt) error {
 	counts := map[string]int32{}
 	rebuilt := map[string]*topicstate.Rebuild{}
 	for name, topic := range try.topics() {
@@ -285,22 +320,23 @@ func startFullCopy(ctx context.Context, env *environment, try *attempt) error {
 		rebuilt[name] = progressOf(try.observed.Source, name, topic.Target)
 		counts[name] = cmp.Or(int32(len(rebuilt[name].Ends)), topic.Partitions)
 	}
-	if err := startMirroring(ctx, env.own, try, counts, rebuilt); err != nil {
+	if err := startMirroring(ctx, r.own, try, counts, rebuilt); err != nil {
 		return err
 	}
-	env.own.refreshVerdict(ctx, counts)
+	r.own.refreshVerdict(ctx, counts)
 	return nil
 }
 
 // mirroredTopics implements rebuildOwner for the topics that the direction mirrors.
 type mirroredTopics struct {
-	env      *environment
+	*copyReplacer
+
 	observed *observe.Observation
 }
 
 // stop does not seal the checkpoints, so that an operator can continue the old copy if the plan ends before the deletion.
 func (m mirroredTopics) stop(ctx context.Context, rebuild *check.Rebuild) error {
-	err := m.env.promotions.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
+	err := m.records.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
 		begun := map[string]*topicstate.Rebuild{}
 		for name, topic := range rebuild.Topics {
 			if !state.StoppedByRebuild(name) {
@@ -313,10 +349,10 @@ func (m mirroredTopics) stop(ctx context.Context, rebuild *check.Rebuild) error 
 	if err != nil {
 		return err
 	}
-	if err = m.env.Assignment.Stop(ctx, rebuild.Names()); err != nil {
+	if err = m.assignment.Stop(ctx, rebuild.Names()); err != nil {
 		return err
 	}
-	return m.env.Assignment.Stopped(ctx, rebuild.Names())
+	return m.assignment.Stopped(ctx, rebuild.Names())
 }
 
 func (mirroredTopics) withDefinitions(
@@ -344,5 +380,5 @@ func (m mirroredTopics) mirrored(
 			diverged[p.Topic] = true
 		}
 	}
-	return m.env.own.findCopies(ctx, m.env.Target, rebuild.Without(diverged))
+	return m.own.findCopies(ctx, m.target, rebuild.Without(diverged))
 }

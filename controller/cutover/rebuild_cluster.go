@@ -19,13 +19,13 @@ import (
 // A failback does the same for the reverse direction, because the forward direction must accept that cluster too.
 
 // observeAnyTarget is observeCommitted for the cluster at the target's address, whatever its ID. It sets attempt.newTarget.
-func observeAnyTarget(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	observed, err := observeCommitted(ctx, env, try)
-	if err != nil || env.Route.Direction == route.Reverse {
+func (r *copyReplacer) observeAnyTarget(ctx context.Context, try *attempt) (*observe.Observation, error) {
+	observed, err := r.reader.observeCommitted(ctx, try)
+	if err != nil || r.route.Direction == route.Reverse {
 		return observed, err
 	}
 	if _, try.newTarget = errors.AsType[*wire.ClusterError](observed.Target.Err); try.newTarget {
-		observed.Target = logscan.Describe(ctx, env.UnboundTarget, observe.TargetsOf(observed.Topics), env.cfg.ReadTimeout)
+		observed.Target = logscan.Describe(ctx, r.unboundTarget, observe.TargetsOf(observed.Topics), r.readTimeout)
 		observed.Route.TargetCluster = observed.Target.ClusterID
 	}
 	return observed, nil
@@ -48,12 +48,12 @@ func checkNewTarget(try *attempt, mirrored map[string]observe.Topic) {
 }
 
 // bindNewTarget stops the topics, and binds the direction to the new target. The next attempt repeats the checks there.
-func bindNewTarget(ctx context.Context, env *environment, try *attempt) error {
-	rebuilt := rebuilderOfCopies(env, try)
+func (r *copyReplacer) bindNewTarget(ctx context.Context, try *attempt) error {
+	rebuilt := r.rebuilderOfCopies(try)
 	if err := rebuilt.owner.stop(ctx, rebuilt.Rebuild); err != nil {
 		return err
 	}
-	if err := env.Assignment.Rebind(ctx); err != nil {
+	if err := r.assignment.Rebind(ctx); err != nil {
 		return err
 	}
 	return plan.ProgressError("connecting to the cluster that has replaced the target")

@@ -244,7 +244,7 @@ func TestRebuildReportsSettingsThatTheClusterReplacesAtTheCreation(t *testing.T)
 			}
 			return nil, nil, false
 		})
-		replacer := newTopicReplacer(DefaultConfig(), adminCluster{admin: a, timeout: time.Minute})
+		replacer := newTopicReplacer(adminCluster{admin: a, timeout: time.Minute})
 		saved := &topicstate.Definition{Partitions: 2, ReplicationFactor: 2, Configs: ownSettings().Configs}
 		require.Empty(t, replacer.replace(t.Context(), "orders", "orders", saved), name)
 
@@ -504,8 +504,8 @@ func TestInterruptedRebuildIsWatchedWithoutRequests(t *testing.T) {
 	current, err := p.forward.manager.leading(ctx)
 	require.NoError(t, err)
 	stopped := map[string]*topicstate.Rebuild{"orders": {Target: "orders", Stopped: true, Ends: []route.Offset{5}}}
-	require.NoError(t, current.env.promotions.Put(ctx, topicstate.Change{Rebuilds: stopped}))
+	require.NoError(t, current.records.Put(ctx, topicstate.Change{Rebuilds: stopped}))
 
 	stop() // every request fails from now on
-	require.NoError(t, rebuildWatcher{current.env}.update(ctx))
+	require.NoError(t, current.rebuilds.update(ctx))
 }

@@ -26,15 +26,14 @@ const creationGrace = time.Minute
 // topicReplacer deletes the topics of one plan on the standby, and creates them again. The workers could create them too,
 // but they would use the settings of the active cluster. Its arguments and results have the names of the plan.
 type topicReplacer struct {
-	cfg     Config
 	standby adminCluster
 
 	requested  map[string]bool // the topics whose creation was requested
 	graceUntil time.Time       // the plan does not time out earlier
 }
 
-func newTopicReplacer(cfg Config, standby adminCluster) *topicReplacer {
-	return &topicReplacer{cfg: cfg, standby: standby, requested: map[string]bool{}}
+func newTopicReplacer(standby adminCluster) *topicReplacer {
+	return &topicReplacer{standby: standby, requested: map[string]bool{}}
 }
 
 // settingsLost is the rule for a topic that cannot be created from its definition.
@@ -101,7 +100,7 @@ func (r *topicReplacer) definitions(
 			specs = append(specs, d.Spec(rebuild.Topics[name].OnStandby))
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.standby.timeout)
 	defer cancel()
 	rejected := r.standby.admin.TryTopics(ctx, specs...) // the topics exist, so this checks little more than the ACLs
 
@@ -204,7 +203,7 @@ func (r *topicReplacer) previewFinish(ctx context.Context, rebuild *check.Rebuil
 	for _, name := range missing {
 		specs = append(specs, rebuild.Topics[name].Saved.Spec(rebuild.Topics[name].OnStandby))
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.standby.timeout)
 	defer cancel()
 	rejected := r.standby.admin.TryTopics(ctx, specs...)
 	for _, name := range missing {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -15,11 +16,15 @@ import (
 const rebuildPoll = 500 * time.Millisecond
 
 // rebuildWatcher follows the rebuilt topics of a direction after their plans have ended.
-type rebuildWatcher struct{ env *environment }
+type rebuildWatcher struct {
+	own      direction
+	observer *observe.Observer
+	records  *topicstate.Store
+}
 
 // update ends the rebuilds that are complete or obsolete.
 func (w rebuildWatcher) update(ctx context.Context) error {
-	before := w.env.own.snapshot()
+	before := w.own.snapshot()
 	names := slices.DeleteFunc(slices.Collect(maps.Keys(before.Rebuilds)), func(name string) bool {
 		interrupted := before.StoppedByRebuild(name) && before.excluded(name) // only a command changes that
 		return interrupted || before.plans.Busy(name)
@@ -27,11 +32,11 @@ func (w rebuildWatcher) update(ctx context.Context) error {
 	if len(names) == 0 {
 		return nil
 	}
-	mirrored, err := w.env.observer.Topics(ctx)
+	mirrored, err := w.observer.Topics(ctx)
 	if err != nil {
 		return err
 	}
-	workers, err := w.env.observer.Workers(ctx)
+	workers, err := w.observer.Workers(ctx)
 	if err != nil {
 		return err
 	}
@@ -47,9 +52,9 @@ func (w rebuildWatcher) update(ctx context.Context) error {
 			changed[name] = &topicstate.Rebuild{Target: rebuild.Target, Ends: rebuild.Ends}
 		}
 	}
-	return w.env.promotions.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
+	return w.records.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
 		maps.DeleteFunc(changed, func(name string, _ *topicstate.Rebuild) bool {
-			return now.Rebuilds[name] != before.Rebuilds[name] || w.env.own.snapshot().plans.Busy(name)
+			return now.Rebuilds[name] != before.Rebuilds[name] || w.own.snapshot().plans.Busy(name)
 		})
 		return topicstate.Change{Rebuilds: changed}, nil
 	})
@@ -58,8 +63,8 @@ func (w rebuildWatcher) update(ctx context.Context) error {
 // abandon implements Manager.AbandonRebuild.
 func (w rebuildWatcher) abandon(ctx context.Context, name string) (bool, error) {
 	interrupted := false
-	err := w.env.promotions.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
-		interrupted = now.StoppedByRebuild(name) && !w.env.own.snapshot().plans.Busy(name)
+	err := w.records.Update(ctx, func(now *topicstate.Table) (topicstate.Change, error) {
+		interrupted = now.StoppedByRebuild(name) && !w.own.snapshot().plans.Busy(name)
 		if !interrupted {
 			return topicstate.Change{}, nil
 		}
@@ -69,7 +74,7 @@ func (w rebuildWatcher) abandon(ctx context.Context, name string) (bool, error) 
 		return false, err
 	}
 
-	_, _ = w.env.observer.Topics(ctx) // after an error, the topic counts as mirrored until the next listing
+	_, _ = w.observer.Topics(ctx) // after an error, the topic counts as mirrored until the next listing
 	return true, nil
 }
 

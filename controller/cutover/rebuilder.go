@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -31,8 +32,8 @@ import (
 // (docs/adr/043-irreversible-changes.md).
 type rebuilder struct {
 	*check.Rebuild
+	*rebuildTools
 
-	env     *environment
 	try     *attempt
 	owner   rebuildOwner
 	copying direction // it mirrors to the standby; the dry run of a failback has none
@@ -56,10 +57,26 @@ type adminCluster struct {
 	timeout time.Duration
 }
 
+// rebuildTools has what every rebuilder needs to compare, delete and create topics.
+type rebuildTools struct {
+	readTimeout   time.Duration
+	createsTopics bool
+	syncsConfigs  bool
+	source        *boundary.Cluster
+	target        *boundary.Cluster
+	sourceAdmin   TopicAdmin
+	targetAdmin   TopicAdmin
+	own           direction
+	addedHeaders  func(topic, target string) []batch.Header
+	records       *topicstate.Store
+	scanner       *copyscan.Scanner
+	pair          *directionPair
+}
+
 // rebuildClusters returns the clusters of a rebuild. onTarget is check.Rebuild.OnTarget.
-func rebuildClusters(env *environment, onTarget bool) (standby, active adminCluster) {
-	source := adminCluster{env.Source, env.SourceAdmin, env.cfg.ReadTimeout}
-	target := adminCluster{env.Target, env.TargetAdmin, env.cfg.ReadTimeout}
+func (t *rebuildTools) rebuildClusters(onTarget bool) (standby, active adminCluster) {
+	source := adminCluster{t.source, t.sourceAdmin, t.readTimeout}
+	target := adminCluster{t.target, t.targetAdmin, t.readTimeout}
 	if onTarget {
 		return target, source
 	}
@@ -93,8 +110,8 @@ func (r *rebuilder) omitDelayed() { r.Rebuild = r.Without(r.try.delayed()) }
 
 // checkStandby checks that the topics can be replaced, and that no consumer group reads them on the standby.
 func (r *rebuilder) checkStandby(ctx context.Context, impossible, inUse finding.Rule) {
-	r.try.add(check.Replaceable(r.Rebuild, r.env.cfg.CreatesTopics, impossible))
-	standby, _ := rebuildClusters(r.env, r.OnTarget)
+	r.try.add(check.Replaceable(r.Rebuild, r.createsTopics, impossible))
+	standby, _ := r.rebuildClusters(r.OnTarget)
 	if len(r.ToDelete()) == 0 {
 		return
 	}
@@ -113,12 +130,12 @@ func (r *rebuilder) preview(ctx context.Context) {
 	definitions, found := try.memory.replacer.definitions(ctx, r.Rebuild, finding.Refuses)
 	try.add(found)
 	try.add(try.memory.replacer.previewFinish(ctx, r.Rebuild))
-	_, active := rebuildClusters(r.env, r.OnTarget)
+	_, active := r.rebuildClusters(r.OnTarget)
 	settings, failed := active.settings(ctx, r.ActiveNames(r.ToDelete()))
 
 	expiredBefore := map[string]int64{}
 	for _, name := range r.ToDelete() {
-		if !r.env.cfg.SyncsConfigs && definitions[name].ChangesTimestamps() {
+		if !r.syncsConfigs && definitions[name].ChangesTimestamps() {
 			try.notes.AddTopic(finding.Refuses.On(status.TimestampsNotKept).UnlessAccepted(), name, "")
 		}
 		onActive := r.Topics[name].OnActive
@@ -181,7 +198,7 @@ func (r *rebuilder) listUniqueRecords(ctx context.Context, expiredBefore map[str
 // accepted gap was listed. The operator has not seen their present records. If that is unknown, the topic gets a finding
 // that delays it.
 func (r *rebuilder) stillDiscarded(ctx context.Context, listed []copyscan.UniqueRange) check.Discarded {
-	standby, _ := rebuildClusters(r.env, r.OnTarget)
+	standby, _ := r.rebuildClusters(r.OnTarget)
 	ctx, cancel := context.WithTimeout(ctx, standby.timeout)
 	defer cancel()
 	onStandby := func(p route.Partition) route.Partition {
@@ -242,9 +259,9 @@ func (r *rebuilder) scan(ctx context.Context, purpose string, expiredBefore map[
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, r.env.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.readTimeout)
 	defer cancel()
-	results, err := r.env.scanner.Poll(ctx, purpose, inputs)
+	results, err := r.scanner.Poll(ctx, purpose, inputs)
 	for i := range results {
 		if cause := results[i].Err; cause != nil {
 			r.try.found.AddPartition(finding.Delays.On(status.LogsNotCompared), results[i].Source(), cause.Error())
@@ -255,7 +272,7 @@ func (r *rebuilder) scan(ctx context.Context, purpose string, expiredBefore map[
 
 // compacted returns the topics to delete that both clusters are known to compact.
 func (r *rebuilder) compacted(ctx context.Context) *check.Rebuild {
-	standby, active := rebuildClusters(r.env, r.OnTarget)
+	standby, active := r.rebuildClusters(r.OnTarget)
 	own, _ := standby.settings(ctx, r.StandbyNames(r.ToDelete())) // without the configs, more records are listed
 	other, _ := active.settings(ctx, r.ActiveNames(r.ToDelete()))
 
@@ -278,15 +295,15 @@ func (r *rebuilder) inputFor(name string, p route.Partition, mirrored copyscan.M
 		OnTarget:     r.OnTarget,
 		Stranded:     slices.DeleteFunc(r.Stranded(name), elsewhere),
 		Mirrored:     mirrored,
-		AddedHeaders: r.env.addedHeaders(name, r.try.data.Topics[name].Target),
+		AddedHeaders: r.addedHeaders(name, r.try.data.Topics[name].Target),
 	}
 	input.StandbyEpoch = r.Standby.LeaderEpoch(input.Standby)
 	input.ActiveEpoch = r.Active.LeaderEpoch(input.Active)
 
-	fromStandby := r.env.own
+	fromStandby := r.own
 	if r.OnTarget {
-		input.Transform, _ = r.env.own.recordHandler(name)
-		fromStandby, _ = r.env.opposite()
+		input.Transform, _ = r.own.recordHandler(name)
+		fromStandby, _ = r.pair.opposite()
 	}
 	var fingerprint string
 	if fromStandby != nil {
@@ -354,7 +371,7 @@ func (r *rebuilder) stopWorkers(ctx context.Context) error {
 	if err := r.owner.stop(ctx, r.Rebuild); err != nil {
 		return err
 	}
-	standby, _ := rebuildClusters(r.env, r.OnTarget)
+	standby, _ := r.rebuildClusters(r.OnTarget)
 	topics := r.StandbyNames(r.Names())
 	stopped := standby.logs(ctx, topics...)
 	for _, topic := range topics {
@@ -404,7 +421,7 @@ func (r *rebuilder) deleteCompared(ctx context.Context, definitions map[string]*
 // unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions are
 // still valid.
 func (r *rebuilder) unchangedSince(ctx context.Context, topic check.RebuiltTopic, results []copyscan.Result) bool {
-	standby, active := rebuildClusters(r.env, r.OnTarget)
+	standby, active := r.rebuildClusters(r.OnTarget)
 	onActive := active.logs(ctx, topic.OnActive)
 	onStandby := standby.logs(ctx, topic.OnStandby)
 	for i := range results {
@@ -439,7 +456,7 @@ func (r *rebuilder) saveDefinitions(
 }
 
 func (r *rebuilder) storeDefinitions(ctx context.Context, all map[string]*topicstate.Definition) error {
-	return r.env.promotions.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
+	return r.records.Update(ctx, func(state *topicstate.Table) (topicstate.Change, error) {
 		return r.owner.withDefinitions(state, all)
 	})
 }

@@ -112,7 +112,7 @@ const maxTimeout = 24 * time.Hour
 func (r *Request) Validate() error {
 	unknown := slices.IndexFunc(r.Accept, func(c status.Code) bool { return c.Entry().Code != c })
 	switch {
-	case len(procedureFor(r.Options).Steps) == 0:
+	case len(outlines.procedureFor(r.Options).Steps) == 0:
 		return &route.InvalidError{
 			Key:    "kind",
 			Value:  r.Kind,

@@ -33,7 +33,7 @@ func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	current := newLeader(t.Context(), DefaultConfig(), deps, nil)
 
 	require.NoError(t, current.restore(t.Context(), saved, nil))
-	restored := current.env.own.snapshot()
+	restored := current.own.snapshot()
 	require.Empty(t, restored.plans.Running())
 	require.NotNil(t, restored.plans.Get("1"))
 	require.Contains(t, restored.Promoted, "orders")

@@ -11,13 +11,14 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // retire declares the move of promoted topics final, and gives up the source. It moves no topic, and it does not need the
 // source. Only a failback or an undo ends a retirement.
-func retire() *procedure {
+func (s *steps) retire() *procedure {
 	return &procedure{
 		Steps: []step{
 			// Accepts the gaps, stores the retirement, and then stops the reverse direction. If the leader dies, the next
@@ -26,27 +27,39 @@ func retire() *procedure {
 				Name:        "retire",
 				Description: "Stop watching the topics on {source}, and stop mirroring them to it",
 				Commits:     true,
-				Do:          retireTopics,
-				Preview:     previewRetire,
+				Do:          s.retirer.retireTopics,
+				Preview:     s.retirer.previewRetire,
 			},
 		},
 		Select: selector{
 			Promoted: chooseForRetire, SkipsDiscovery: true, BeforeFailback: true, NotInPromotion: true,
 		},
-		Observe:       observePromoted,
+		Observe:       s.reader.observePromoted,
 		KeepsForecast: true,
 		Texts:         []status.Procedure{status.InRetire},
 		Next:          (*advice).afterRetire,
 	}
 }
 
+// retirer has the step "retire".
+type retirer struct {
+	readTimeout time.Duration
+	route       route.Route
+	events      *events.Log
+	topology    Topology
+	records     *topicstate.Store
+	gaps        *gaps.Table
+	finder      *gaps.Finder
+	pair        *directionPair
+}
+
 // previewRetire lists what the source has or may have, and sets the report.
-func previewRetire(ctx context.Context, env *environment, try *attempt) error {
-	measured, err := env.finder.Measure(ctx, try.observed, gaps.ForGrowth)
+func (r *retirer) previewRetire(ctx context.Context, try *attempt) error {
+	measured, err := r.finder.Measure(ctx, try.observed, gaps.ForGrowth)
 	if err != nil {
 		return err
 	}
-	both := env.directions()
+	both := r.pair.directions()
 	known := map[string][]offsets.Gap{}
 	for name, topic := range try.topics() {
 		known[name] = both.gapsOf(name, topic.Target)
@@ -65,27 +78,27 @@ func previewRetire(ctx context.Context, env *environment, try *attempt) error {
 		try.add(check.Target(try.observed))
 	}
 	if mirroredBack && both.opposite == nil {
-		return checkWithoutOpposite(env, try, both.oppositeExists)
+		return r.checkWithoutOpposite(try, both.oppositeExists)
 	}
 	return nil
 }
 
 // checkWithoutOpposite decides whether topics that were failed back may be retired without the opposite direction. Only
 // that direction knows whether they have moved again, so the client must retry while it may just be electing a leader.
-func checkWithoutOpposite(env *environment, try *attempt, exists bool) error {
-	mayRespond := try.observed.Source.Err == nil && (exists || env.Topology.Reverse().Unread)
+func (r *retirer) checkWithoutOpposite(try *attempt, exists bool) error {
+	mayRespond := try.observed.Source.Err == nil && (exists || r.topology.Reverse().Unread)
 	if mayRespond && !try.accepts(status.ActiveClusterUnknown) {
 		return fmt.Errorf("%w: this process does not lead the direction from %s to %s; "+
 			"if this lasts and the clients use %[2]s, add `--accept %[4]s`",
-			offsets.ErrUnavailable, env.Route.Target, env.Route.Source, status.ActiveClusterUnknown)
+			offsets.ErrUnavailable, r.route.Target, r.route.Source, status.ActiveClusterUnknown)
 	}
 	try.found.Add(finding.Warns.On(status.ActiveClusterUnknown), "")
 	return nil
 }
 
 // retireTopics accepts the gaps that the dry run has reported, and ends the watch and the mirroring of the topics.
-func retireTopics(ctx context.Context, env *environment, try *attempt) error {
-	both := env.directions()
+func (r *retirer) retireTopics(ctx context.Context, try *attempt) error {
+	both := r.pair.directions()
 	retired := map[string]*topicstate.Promotion{}
 	tails := map[string][]offsets.Gap{}
 	var mirroredBack []string
@@ -107,19 +120,19 @@ func retireTopics(ctx context.Context, env *environment, try *attempt) error {
 		return err
 	}
 
-	if err = env.gaps.Add(ctx, tails); err != nil {
+	if err = r.gaps.Add(ctx, tails); err != nil {
 		return err
 	}
-	if err = env.gaps.Accept(ctx, try.Names(), func(*offsets.Gap) bool { return true }); err != nil {
+	if err = r.gaps.Accept(ctx, try.Names(), func(*offsets.Gap) bool { return true }); err != nil {
 		return err
 	}
-	if err = env.promotions.Put(ctx, topicstate.Change{Transitions: next, Promoted: retired}); err != nil {
+	if err = r.records.Put(ctx, topicstate.Change{Transitions: next, Promoted: retired}); err != nil {
 		return err
 	}
-	stopStandby(ctx, env, try, mirroredBack)
+	r.stopStandby(ctx, try, mirroredBack)
 
 	for i, name := range try.Names() {
-		emitForTopic(env.Events, i, events.Event{
+		emitForTopic(r.events, i, events.Event{
 			Type:     events.TopicRetired,
 			Severity: events.Info,
 			Topic:    name,
@@ -132,13 +145,13 @@ func retireTopics(ctx context.Context, env *environment, try *attempt) error {
 
 // stopStandby ends the mirroring of retired target topics. It ignores errors, because the state of the opposite direction
 // is on the cluster that is given up. If that cluster returns, the workers refuse the topics, and discovery stops them.
-func stopStandby(ctx context.Context, env *environment, try *attempt, targets []string) {
-	if opposite, _ := env.opposite(); opposite != nil && len(targets) > 0 {
-		limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+func (r *retirer) stopStandby(ctx context.Context, try *attempt, targets []string) {
+	if opposite, _ := r.pair.opposite(); opposite != nil && len(targets) > 0 {
+		limited, cancel := context.WithTimeout(ctx, r.readTimeout)
 		defer cancel()
 		_ = opposite.retire(limited, targets)
 	}
-	if forward := env.forward(); forward != nil {
+	if forward := r.pair.forward(); forward != nil {
 		_ = forward.listing().settle(ctx, try.Plan.ID) // the leader repeats it
 	}
 }

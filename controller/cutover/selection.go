@@ -127,14 +127,24 @@ type selected struct {
 	found      finding.Set
 }
 
+// topicSelector finds the topics of a request, and those that are created while its plan waits.
+type topicSelector struct {
+	route     route.Route
+	selection Selection
+	topology  Topology
+	own       direction
+	observer  *observe.Observer
+	pair      *directionPair
+}
+
 // selectTopics returns the topics of a request.
-func selectTopics(ctx context.Context, env *environment, patterns []string, by selector) (*selected, error) {
+func (s *topicSelector) selectTopics(ctx context.Context, patterns []string, by selector) (*selected, error) {
 	var discoveryErr error
 	if !by.WithoutSource && !by.SkipsDiscovery {
-		discoveryErr = discoverFor(ctx, env, patterns)
+		discoveryErr = s.discoverFor(ctx, patterns)
 	}
 
-	chosen, err := matchTopics(ctx, env, patterns, by)
+	chosen, err := s.matchTopics(ctx, patterns, by)
 	if err != nil {
 		return nil, err
 	}
@@ -144,9 +154,9 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 	leavesReturned := by.WithoutSource || by.Mirrored && chosen.both.oppositeExists
 	switch nothing := len(chosen.topics)+len(chosen.finished) == 0 && !chosen.found.Blocks(nil); {
 	case len(returned) > 0 && (nothing || len(patterns) > 0 && !leavesReturned):
-		if by.ReadsOpposite && (chosen.both.oppositeUnknown() || env.Topology.Reverse().Unread) {
+		if by.ReadsOpposite && (chosen.both.oppositeUnknown() || s.topology.Reverse().Unread) {
 			return nil, fmt.Errorf("read the topics of the direction from %s to %s: %w",
-				env.Route.Target, env.Route.Source, route.ErrNotLeader)
+				s.route.Target, s.route.Source, route.ErrNotLeader)
 		}
 		for _, name := range returned {
 			chosen.refuseReturned(name, by)
@@ -167,13 +177,13 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 }
 
 // matchTopics matches patterns. Without patterns it selects all topics to which the procedure can apply.
-func matchTopics(ctx context.Context, env *environment, patterns []string, by selector) (*selected, error) {
-	mirrored, err := env.observer.Topics(ctx)
+func (s *topicSelector) matchTopics(ctx context.Context, patterns []string, by selector) (*selected, error) {
+	mirrored, err := s.observer.Topics(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if by.WithoutSource {
-		all, err := env.Selection.LostPromotions(ctx)
+		all, err := s.selection.LostPromotions(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -181,7 +191,7 @@ func matchTopics(ctx context.Context, env *environment, patterns []string, by se
 		mirrored = all
 	}
 
-	both := env.directions()
+	both := s.pair.directions()
 	names := slices.Collect(maps.Keys(both.own.Promoted))
 	if by.Mirrored || len(patterns) > 0 {
 		names = slices.AppendSeq(names, maps.Keys(mirrored))
@@ -377,7 +387,7 @@ func (s *selected) reversingPlan() *storedPlan {
 func (s *selected) overlapping(req *Request, by selector) (replaced []string, found finding.Set) {
 	for _, running := range s.both.own.plans.Running() {
 		// A failover is done for a promoted topic, unless an undo is about to mirror the topic again.
-		endsPromotion := procedureFor(running.Data.Options).Select.EndsPromotion
+		endsPromotion := outlines.procedureFor(running.Data.Options).Select.EndsPromotion
 		steps := map[string]bool{} // at which the topics of both plans are
 		for _, name := range s.names {
 			if running.Active(name) && (s.includes(name) || endsPromotion) {

@@ -26,12 +26,11 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 			return Plan{}, err
 		}
 		defer current.starting.Unlock()
-		current.env.scanner.StopViewerScan()
+		current.scanner.StopViewerScan()
 	}
 
-	env := current.env
-	by := procedureFor(req.Options).Select
-	chosen, err := selectTopics(ctx, env, req.Topics, by)
+	by := outlines.procedureFor(req.Options).Select
+	chosen, err := current.steps.selector.selectTopics(ctx, req.Topics, by)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -48,10 +47,10 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 		notes:    slices.Concat(chosen.found, conflicts, req.omissions(chosen)),
 		data: planData{
 			Options:    req.Options,
-			Route:      env.Route.ID().Name,
-			Direction:  env.Route.Direction,
-			Source:     env.Route.Source,
-			Target:     env.Route.Target,
+			Route:      current.route.ID().Name,
+			Direction:  current.route.Direction,
+			Source:     current.route.Source,
+			Target:     current.route.Target,
 			WholeRoute: chosen.wholeRoute,
 			Patterns:   req.Topics,
 			Skipped:    slices.Sorted(maps.Keys(chosen.finished)),
@@ -63,7 +62,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 	if len(chosen.topics) == 0 && len(chosen.finished) > 0 && !next.notes.Blocks(req.Accept) {
 		return next.repeat(ctx, chosen.earlierPlan(by))
 	}
-	next.notes = append(next.notes, opposingPromotes(env.directions(), req)...)
+	next.notes = append(next.notes, opposingPromotes(current.pair.directions(), req)...)
 	if err = next.selectGateways(ctx); err != nil {
 		return Plan{}, err
 	}
@@ -115,7 +114,6 @@ func (d *draft) applyRepeated(ctx context.Context) error {
 // repeat responds to a request for a cutover that is done. Without an earlier plan, it builds the report from the
 // stored promotions.
 func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, err error) {
-	env := d.leader.env
 	changes := len(d.replaced) > 0 || d.req.acceptsGaps()
 	if !d.req.DryRun {
 		if err = d.applyRepeated(ctx); err != nil {
@@ -149,7 +147,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	} else {
 		d.data.Reverse = false
 		d.data.setPartitions(d.chosen.finished, nil)
-		d.data.Next = adviceFor(env, &d.data)
+		d.data.Next = adviceFor(&d.data, d.leader.pair.directions(), d.leader.registry.View())
 		report = describe(plan.NewDone(d.data, names))
 	}
 	// The topics of both directions may have changed, and the other direction may respond now.
@@ -164,25 +162,24 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 // selectGateways decides whether the plan moves the clients. They move if the plan leaves no topic on their cluster.
 // Any other plan must not take a topic away from them. An undo never moves them.
 func (d *draft) selectGateways(ctx context.Context) error {
-	env := d.leader.env
 	plain := d.data.procedure()
 	movesApplications := plain.WithGateways != nil || plain.Move.Back
 	if !movesApplications || len(d.data.Topics) == 0 {
 		return nil
 	}
-	if err := env.registry.Load(ctx); err != nil {
+	if err := d.leader.registry.Load(ctx); err != nil {
 		return err
 	}
-	if err := env.own.gatewaySide().ReadClusterIDs(ctx); err != nil {
+	if err := d.leader.own.gatewaySide().ReadClusterIDs(ctx); err != nil {
 		return err
 	}
 
-	owner := env.registry
-	if opposite, _ := env.opposite(); opposite != nil && !owner.View().Owned() {
+	owner := d.leader.registry
+	if opposite, _ := d.leader.pair.opposite(); opposite != nil && !owner.View().Owned() {
 		owner = opposite.gatewaySide().Registry
 	}
 	view := owner.View()
-	onTarget := view.Moved() == (owner == env.registry)
+	onTarget := view.Moved() == (owner == d.leader.registry)
 	if view.Owned() {
 		d.notes = append(d.notes, gateways.CheckMissing(view, view.Generation)...)
 	}
@@ -195,7 +192,7 @@ func (d *draft) selectGateways(ctx context.Context) error {
 	switch {
 	case plain.Move.Back:
 		d.notes.Add(finding.Refuses.On(status.TopicUsedByGateway), "gateways "+human.FirstNames(view.IDs()))
-	case owner == env.registry && len(staying) == 0:
+	case owner == d.leader.registry && len(staying) == 0:
 		d.data.Gateways = gateways.Named(view.IDs())
 		d.data.Generation = view.Generation
 		d.data.WholeRoute = true // the topics that the clients create in the meantime must move too
@@ -203,7 +200,7 @@ func (d *draft) selectGateways(ctx context.Context) error {
 	case slices.ContainsFunc(staying, own.plans.Busy): // together, the plans could leave no topic
 		d.notes.Add(finding.Refuses.On(status.CutoverInProgress), "a route with gateways runs one cutover at a time")
 	default:
-		observed, err := env.observer.Logs(ctx, d.chosen.topics, observe.TargetOnly)
+		observed, err := d.leader.observer.Logs(ctx, d.chosen.topics, observe.TargetOnly)
 		if err != nil {
 			return err
 		}
@@ -215,23 +212,23 @@ func (d *draft) selectGateways(ctx context.Context) error {
 
 // dryRun returns the plan with its blockers, its warnings and its forecast.
 func (d *draft) dryRun(ctx context.Context) (*storedPlan, error) {
-	env := d.leader.env
 	planned := plan.New(d.data, slices.Collect(maps.Keys(d.data.Topics)))
-	try := newAttempt(env, &plan.Attempt[planData]{Plan: planned, Step: d.data.Steps()[0]}, newMemory(env, &d.data))
+	steps := d.leader.steps
+	try := steps.newAttempt(&plan.Attempt[planData]{Plan: planned, Step: d.data.Steps()[0]}, steps.newMemory(&d.data))
 	try.request = d.req
 	try.discoveryErr = d.chosen.discoveryErr
 	try.notes = d.notes
 
 	if len(planned.Topics) > 0 && !d.notes.Blocks(d.req.Accept) {
-		if err := try.procedure.dryRun(ctx, env, try); err != nil {
+		if err := try.procedure.dryRun(ctx, try); err != nil {
 			return nil, err
 		}
 	}
 	if len(planned.Topics) > 0 && try.procedure.CheckRoutes != nil {
-		try.procedure.CheckRoutes(ctx, env, try)
+		try.procedure.CheckRoutes(ctx, try)
 	}
 	if len(planned.Topics) > 0 {
-		previewCompanion(ctx, env, try)
+		steps.companionChecker.previewCompanion(ctx, try)
 	}
 
 	d.notes = try.notes
@@ -260,19 +257,18 @@ func waitsForClient(f finding.Finding) bool {
 
 // submit stores the plan, and thereby starts it.
 func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
-	env := d.leader.env
-	if forward := env.forward(); d.req.Kind == Promote && forward != nil {
+	if forward := d.leader.pair.forward(); d.req.Kind == Promote && forward != nil {
 		// Both directions may have passed the first check at the same time.
 		if err := forward.promoteLock().Lock(ctx); err != nil {
 			return Plan{}, err
 		}
 		defer forward.promoteLock().Unlock()
-		if found := opposingPromotes(env.directions(), d.req); len(found) > 0 {
+		if found := opposingPromotes(d.leader.pair.directions(), d.req); len(found) > 0 {
 			return Plan{}, &finding.RefusedError{Blockers: found.List(d.data.Context(), finding.Refuses, finding.Fails)}
 		}
 	}
-	if d.req.Kind.HasDestination() && env.Route.Direction == route.Forward {
-		if err := env.own.newTopics().beforeMove(ctx); err != nil {
+	if d.req.Kind.HasDestination() && d.leader.route.Direction == route.Forward {
+		if err := d.leader.own.newTopics().beforeMove(ctx); err != nil {
 			return Plan{}, err
 		}
 	}
@@ -295,7 +291,7 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 		data.GroupCount = 0
 		planned.Warnings = d.notes.List(data.Context(), finding.Warns, finding.Waits)
 	}
-	timeout := cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.leader.env.cfg.Timeout)
+	timeout := cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.leader.cfg.Timeout)
 	if err := d.leader.engine.Start(ctx, planned, string(d.req.Kind), timeout); err != nil {
 		return Plan{}, err
 	}
@@ -324,7 +320,7 @@ func (d *draft) acceptGaps(ctx context.Context, topics []string) error {
 	if !d.req.acceptsGaps() {
 		return nil
 	}
-	return d.leader.env.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {
+	return d.leader.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {
 		return slices.Contains(d.req.Accept, gaps.CodeOf(g))
 	})
 }
@@ -336,7 +332,7 @@ func (d *draft) removeUnresponsive(ctx context.Context, data *planData) error {
 	if !d.data.movesClients() || !slices.Contains(d.req.Accept, status.GatewayUnresponsive) {
 		return nil
 	}
-	ids, err := d.leader.env.registry.RemoveUnresponsive(ctx)
+	ids, err := d.leader.registry.RemoveUnresponsive(ctx)
 	if err != nil {
 		return err
 	}

@@ -10,11 +10,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -39,66 +41,74 @@ import (
 // does not define are in the file of the procedure without gateways.
 
 // promoteWithSwitch moves the clients without losing or repeating a record.
-func promoteWithSwitch() *procedure {
+func (s *steps) promoteWithSwitch() *procedure {
 	return &procedure{
 		Steps: []step{
 			// Checks the clients, and waits for low lag and for the target's coordinators, so that the hold is short. The
 			// clients still run, and notice nothing if the leader dies.
-			beforeSwitch(readyStep()),
+			beforeSwitch(s.readyWaiter.readyStep()),
 			// Group members release their partitions, and open transactions finish. If the leader dies, the next one
 			// continues in the stored phase. A gateway that loses contact resumes by itself, and the plan then fails.
-			beforeSwitch(handOffStep()),
+			beforeSwitch(s.holder.handOffStep()),
 			// Holds all requests, drains the mirror, syncs the groups, and COMMITS the switch. A gateway that has confirmed
 			// this phase waits for a leader. If the leader dies before the commit, the next one repeats the step or aborts.
 			// If it dies after the commit, the next one only runs AfterCommit.
-			beforeSwitch(drainHeldStep()),
+			beforeSwitch(s.holder.drainHeldStep()),
 
 			// As in promote: stores the promotions, fences the workers, and grants the ACLs. The clients still wait, so the
 			// logs are compared later. The next leader repeats the step, and keeps what was stored.
-			stopStep(),
-			recordStep(recordOffsets),
-			releaseStep(),
+			s.stopper.stopStep(),
+			s.fencer.recordStep(s.fencer.recordOffsets),
+			s.releaser.releaseStep(),
 
 			// Directs the gateways to the target. The next leader sees the new generation, and only completes the report.
 			// It also emits the event of the switch, which can therefore be repeated. The step waits at most settleTime
 			// for a topic that is still at an earlier step. Such a topic gets its fence and its ACLs after the switch.
-			switchStep(),
+			s.switcher.switchStep(),
 		},
-		Observe:     observeForPromote,
-		Preflight:   []stepFunc{checkOtherGateways, checkPromoteLimits, previewTransactions},
-		CheckRoutes: checkWayBack,
+		Observe: s.drainer.observeForPromote,
+		Preflight: []stepFunc{
+			s.routeChecker.checkOtherGateways,
+			s.limitChecker.checkPromoteLimits,
+			s.transactions.previewTransactions,
+		},
+		CheckRoutes: s.routeChecker.checkWayBack,
 		Move:        gateways.Move{Drained: true},
-		AfterCommit: reportCommittedDrain,
+		AfterCommit: s.holder.reportCommittedDrain,
 		Texts:       []status.Procedure{status.InPromote},
 		Next:        (*advice).afterPromotion,
 	}
 }
 
 // promoteAndReverseWithSwitch also makes the source the standby.
-func promoteAndReverseWithSwitch() *procedure {
+func (s *steps) promoteAndReverseWithSwitch() *procedure {
 	return &procedure{
 		Steps: []step{
 			// Starts the opposite direction without topics, while the clients still run.
-			beforeSwitch(prepareStep()),
+			beforeSwitch(s.starter.prepareStep()),
 
 			// The steps of promoteWithSwitch.
-			beforeSwitch(readyStep()),
-			beforeSwitch(handOffStep()),
-			beforeSwitch(drainHeldStep()),
-			stopStep(),
-			recordStep(recordOffsets),
-			releaseStep(),
-			switchStep(),
+			beforeSwitch(s.readyWaiter.readyStep()),
+			beforeSwitch(s.holder.handOffStep()),
+			beforeSwitch(s.holder.drainHeldStep()),
+			s.stopper.stopStep(),
+			s.fencer.recordStep(s.fencer.recordOffsets),
+			s.releaser.releaseStep(),
+			s.switcher.switchStep(),
 
 			// The last steps of failback. The clients run on the target, and do not depend on the leader any more.
-			reverseOffsetsStep(),
-			startOppositeStep(),
+			s.reverser.reverseOffsetsStep(),
+			s.starter.startOppositeStep(),
 		},
-		Observe:     observeForPromote,
-		Preflight:   []stepFunc{checkOtherGateways, checkPromoteLimits, previewTransactions},
-		CheckRoutes: checkOpposite,
+		Observe: s.drainer.observeForPromote,
+		Preflight: []stepFunc{
+			s.routeChecker.checkOtherGateways,
+			s.limitChecker.checkPromoteLimits,
+			s.transactions.previewTransactions,
+		},
+		CheckRoutes: s.routeChecker.checkOpposite,
 		Move:        gateways.Move{Drained: true},
-		AfterCommit: reportCommittedDrain,
+		AfterCommit: s.holder.reportCommittedDrain,
 		Reverses:    true,
 		Texts:       []status.Procedure{status.InReverse, status.InPromote},
 		Next:        (*advice).afterReverse,
@@ -106,30 +116,30 @@ func promoteAndReverseWithSwitch() *procedure {
 }
 
 // failoverWithSwitch moves the clients without a hand-off, because their coordinators are lost.
-func failoverWithSwitch() *procedure {
+func (s *steps) failoverWithSwitch() *procedure {
 	return &procedure{
 		Steps: []step{
 			// As in failover. The gateways hold nothing yet, and the next leader repeats the step.
-			beforeSwitch(flushStep()),
-			beforeSwitch(lastKnownGroupsStep()),
+			beforeSwitch(s.flusher.flushStep()),
+			beforeSwitch(s.flusher.lastKnownGroupsStep()),
 			// Holds all requests, so that no client writes to a source that returns, and COMMITS the switch. If the leader
 			// dies before the commit, the next one repeats the step or aborts. After the commit, it only runs AfterCommit.
-			beforeSwitch(disconnectStep()),
+			beforeSwitch(s.holder.disconnectStep()),
 
 			// As in failover, while the clients wait. The next leader repeats the step, and keeps what was stored.
-			stopStep(),
-			recordStep(recordOffsets),
-			releaseStoredStep(),
+			s.stopper.stopStep(),
+			s.fencer.recordStep(s.fencer.recordOffsets),
+			s.releaser.releaseStoredStep(),
 
 			// Directs the gateways to the target. The next leader sees the new generation, and only completes the report.
 			// The step waits for all topics, unless the operator has accepted target_partition_offline.
-			switchStep(),
+			s.switcher.switchStep(),
 		},
-		Observe:     observeForFailover,
-		Preflight:   []stepFunc{checkOtherGateways, checkFailoverLimits},
-		CheckRoutes: checkOtherFailovers,
+		Observe:     s.flusher.observeForFailover,
+		Preflight:   []stepFunc{s.routeChecker.checkOtherGateways, s.limitChecker.checkFailoverLimits},
+		CheckRoutes: s.routeChecker.checkOtherFailovers,
 		Move:        gateways.Move{Forced: true},
-		AfterCommit: addNewTopics,
+		AfterCommit: s.selector.addNewTopics,
 		Texts:       []status.Procedure{status.InFailover},
 		Next:        (*advice).afterFailover,
 	}
@@ -158,25 +168,45 @@ const (
 	settleTime = 7 * time.Second
 )
 
-func readyStep() step {
+// readyWaiter has the step "ready".
+type readyWaiter struct {
+	poll     time.Duration
+	target   *boundary.Cluster
+	groups   groupSync
+	observer *observe.Observer
+
+	selector         topicSelector
+	limitChecker     limitChecker
+	companionChecker companionChecker
+	clients          clientChecker
+	transactions     transactionEnder
+}
+
+func (w *readyWaiter) readyStep() step {
 	return step{
 		Name:        "ready",
 		Description: "Wait until the lag is low, and the gateways and the consumer groups are ready",
 		IfStopped:   withoutDrain,
-		Observe:     observeRunning,
+		Observe:     w.observeRunning,
 		Checks: []stepFunc{
-			pure(check.Drained), checkCompanion, checkRunningGroups, checkDiscovered,
-			checkClientsAndBypass, checkCoordinators, recheckBlockingLimits, recheckTransactions,
+			pure(check.Drained),
+			w.companionChecker.checkCompanion,
+			checkRunningGroups,
+			checkDiscovered,
+			w.clients.checkClientsAndBypass,
+			w.transactions.checkCoordinators,
+			w.limitChecker.recheckBlockingLimits,
+			w.transactions.recheckTransactions,
 		},
-		Do: awaitReady,
+		Do: w.awaitReady,
 	}
 }
 
 // observeRunning leaves the topics that were created in the last seconds to the step "drain". A client that creates
 // topics all the time would otherwise keep the switch waiting, and only the hold stops such a client.
-func observeRunning(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+func (w *readyWaiter) observeRunning(ctx context.Context, try *attempt) (*observe.Observation, error) {
 	awaited := try.topics()
-	if err := addNewTopics(ctx, env, try); err != nil {
+	if err := w.selector.addNewTopics(ctx, try); err != nil {
 		return nil, err
 	}
 	for name, topic := range try.topics() {
@@ -187,16 +217,16 @@ func observeRunning(ctx context.Context, env *environment, try *attempt) (*obser
 		}
 	}
 
-	observed, err := env.observer.Committed(ctx, awaited)
+	observed, err := w.observer.Committed(ctx, awaited)
 	if err != nil || observed.Source.Err != nil || observed.Target.Err != nil {
 		return observed, err
 	}
-	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	synced, err := w.groups.sync(ctx, try.data.WithSource)
 	return observed.WithGroups(synced), err
 }
 
 // checkRunningGroups checks the groups, and removes the findings that running clients cause and that a hold resolves.
-func checkRunningGroups(_ context.Context, _ *environment, try *attempt) error {
+func checkRunningGroups(_ context.Context, try *attempt) error {
 	try.add(check.RunningGroups(try.undelayed()))
 	try.found = try.found.Without(status.Lagging)
 	if try.started() { // the step "drain" has the final warnings
@@ -206,48 +236,54 @@ func checkRunningGroups(_ context.Context, _ *environment, try *attempt) error {
 }
 
 // recheckBlockingLimits is like recheckLimits, but leaves the warnings to the step "drain", which has the last commits.
-func recheckBlockingLimits(_ context.Context, env *environment, try *attempt) error {
+func (c *limitChecker) recheckBlockingLimits(_ context.Context, try *attempt) error {
 	if try.started() {
-		found := limits(env, try, try.undelayed())
+		found := c.limits(try, try.undelayed())
 		try.add(slices.DeleteFunc(found, func(item finding.Item) bool { return item.Effect == finding.Warns }))
 	}
 	return nil
 }
 
+// clientChecker finds what a switch would do to the clients of the gateways.
+type clientChecker struct {
+	registry  *gateways.Registry
+	inspector *gateways.Inspector
+}
+
 // checkClientsAndBypass checks the clients with new surveys, and searches the source for clients without a gateway.
-func checkClientsAndBypass(ctx context.Context, env *environment, try *attempt) error {
+func (c *clientChecker) checkClientsAndBypass(ctx context.Context, try *attempt) error {
 	// The writes are read before the surveys, which then list every producer that has used a gateway for them.
-	writes, producers, err := env.inspector.RecentWrites(ctx, try.undelayed())
+	writes, producers, err := c.inspector.RecentWrites(ctx, try.undelayed())
 	if err != nil {
 		try.found.Add(finding.Warns.On(status.GatewayBypassed), "the producers cannot all be listed: "+err.Error())
 	}
 	if !try.started() { // the step "drain" has the final warning
-		checkSequences(env, try, producers)
+		c.checkSequences(try, producers)
 	}
-	env.registry.RequestSurvey()
-	inspectClients(ctx, env, try)
+	c.registry.RequestSurvey()
+	c.inspectClients(ctx, try)
 	try.add(gateways.CheckBypass(try.clients, writes))
 	return nil
 }
 
 // checkSequences warns of the topics whose sequence numbers would not all fit into the switch. It must precede
 // inspectClients, because the outcomes of their producers depend on it.
-func checkSequences(env *environment, try *attempt, producers map[route.Partition][]wire.ActiveProducer) {
+func (c *clientChecker) checkSequences(try *attempt, producers map[route.Partition][]wire.ActiveProducer) {
 	input := gateways.SwitchInput{Producers: producers, Now: time.Now()}
-	try.add(gateways.LimitSequences(gateways.NextSwitch(env.registry.View(), try.undelayed(), input)))
+	try.add(gateways.LimitSequences(gateways.NextSwitch(c.registry.View(), try.undelayed(), input)))
 }
 
 // checkClients checks the clients. A running plan uses the surveys that it has requested last.
-func checkClients(ctx context.Context, env *environment, try *attempt) error {
+func (c *clientChecker) checkClients(ctx context.Context, try *attempt) error {
 	if !try.started() {
-		env.registry.RequestSurvey()
+		c.registry.RequestSurvey()
 	}
-	inspectClients(ctx, env, try)
+	c.inspectClients(ctx, try)
 	return nil
 }
 
 // inspectClients adds the blockers of a switch, and sets Report.Clients.
-func inspectClients(ctx context.Context, env *environment, try *attempt) {
+func (c *clientChecker) inspectClients(ctx context.Context, try *attempt) {
 	if !try.procedure.Move.Forced {
 		try.background.Wait() // the refresh of the inventory finds the ACLs that the cutover will grant
 	}
@@ -261,7 +297,7 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 			crowded[item.Subject] = true
 		}
 	}
-	try.clients = env.inspector.Clients(ctx, try.undelayed(), gateways.Cutover{
+	try.clients = c.inspector.Clients(ctx, try.undelayed(), gateways.Cutover{
 		Move:             try.procedure.Move,
 		Target:           try.data.Target,
 		Accepted:         try.data.Accept,
@@ -285,7 +321,7 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 
 // awaitReady waits for everything that would make the hold longer. A broker creates its internal topics at the first
 // FindCoordinator request, which would otherwise come from a client that has just moved.
-func awaitReady(ctx context.Context, env *environment, try *attempt) error {
+func (w *readyWaiter) awaitReady(ctx context.Context, try *attempt) error {
 	if known := &try.memory.transactions; known.first == nil {
 		known.first = try.observed.Source
 	}
@@ -293,19 +329,19 @@ func awaitReady(ctx context.Context, env *environment, try *attempt) error {
 	for _, client := range try.data.Clients {
 		transactional = cmp.Or(transactional, cmp.Or(client.TransactionalIDs...))
 	}
-	if err := env.Target.Groups.CreateCoordinators(ctx, cmp.Or(try.clients.Groups...), transactional); err != nil {
+	if err := w.target.Groups.CreateCoordinators(ctx, cmp.Or(try.clients.Groups...), transactional); err != nil {
 		return err
 	}
 
-	lagging, err := awaitLowLag(ctx, env, try)
+	lagging, err := w.awaitLowLag(ctx, try)
 	if err != nil {
 		return err
 	}
 	if try.accepts(status.OpenTransaction) && lagging.Has(status.OpenTransaction) {
-		if err = abortStalled(ctx, env, try); err != nil {
+		if err = w.transactions.abortStalled(ctx, try); err != nil {
 			return err
 		}
-		if lagging, err = awaitLowLag(ctx, env, try); err != nil {
+		if lagging, err = w.awaitLowLag(ctx, try); err != nil {
 			return err
 		}
 	}
@@ -326,59 +362,74 @@ func awaitReady(ctx context.Context, env *environment, try *attempt) error {
 
 // awaitLowLag returns the partitions that do not reach the current end of the source within catchUpTime. It also waits for
 // the transactions that were open at first, because an abandoned one would pause all clients until the hold times out.
-func awaitLowLag(ctx context.Context, env *environment, try *attempt) (finding.Set, error) {
-	source := env.observer.Source(ctx, try.Names()...)
+func (w *readyWaiter) awaitLowLag(ctx context.Context, try *attempt) (finding.Set, error) {
+	source := w.observer.Source(ctx, try.Names()...)
 	if source.Err != nil {
 		return nil, source.Err
 	}
 	deadline := time.Now().Add(max(catchUpTime, transactionGrace))
 	for {
 		last := time.Now().After(deadline)
-		observed, err := env.observer.Committed(ctx, try.observed.Topics)
+		observed, err := w.observer.Committed(ctx, try.observed.Topics)
 		if err != nil {
 			return nil, err
 		}
 		if lagging := check.CaughtUp(observed, source, try.memory.transactions.first); len(lagging) == 0 || last {
 			return lagging, nil
 		}
-		backoff.Sleep(ctx, env.cfg.Poll)
+		backoff.Sleep(ctx, w.poll)
 	}
 }
 
-func handOffStep() step {
+// holder has the steps that pause the clients of the gateways, up to the commit of the switch.
+type holder struct {
+	poll     time.Duration
+	source   *boundary.Cluster
+	groups   groupSync
+	registry *gateways.Registry
+
+	reader           topicReader
+	selector         topicSelector
+	limitChecker     limitChecker
+	companionChecker companionChecker
+	clients          clientChecker
+	transactions     transactionEnder
+}
+
+func (h *holder) handOffStep() step {
 	return step{
 		Name:        "handoff",
 		Description: "Make the group members release their partitions, and let open transactions finish",
 		Texts:       []status.Procedure{status.InHold},
-		Do:          handOff,
+		Do:          h.handOff,
 	}
 }
 
 // handOff runs the phases HoldGroups and HoldTransactions.
-func handOff(ctx context.Context, env *environment, try *attempt) error {
-	if phase := env.registry.View().Phase(try.Plan.ID); phase == "" || phase == clientswitch.HoldGroups {
-		if _, err := advanceHold(ctx, env.registry, try, clientswitch.HoldGroups, ""); err != nil {
+func (h *holder) handOff(ctx context.Context, try *attempt) error {
+	if phase := h.registry.View().Phase(try.Plan.ID); phase == "" || phase == clientswitch.HoldGroups {
+		if _, err := advanceHold(ctx, h.registry, try, clientswitch.HoldGroups, ""); err != nil {
 			return err
 		}
-		try.memory.unreleased = awaitMembers(ctx, env, try)
+		try.memory.unreleased = h.awaitMembers(ctx, try)
 	}
 	try.found = append(try.found, try.memory.unreleased...)
 	if try.blocked() {
 		return nil
 	}
-	return finishTransactions(ctx, env, try)
+	return h.transactions.finishTransactions(ctx, try)
 }
 
 // awaitMembers lists the group members that have not released their partitions. The coordinators know the members that
 // a restarted gateway has not seen yet, and they no longer list the members that have expired.
-func awaitMembers(ctx context.Context, env *environment, try *attempt) finding.Set {
-	view := env.registry.Await(ctx, env.cfg.Poll, func(v *gateways.View) bool {
+func (h *holder) awaitMembers(ctx context.Context, try *attempt) finding.Set {
+	view := h.registry.Await(ctx, h.poll, func(v *gateways.View) bool {
 		reported, _ := v.InHold()
 		return len(gateways.Unreleased(reported, nil)) == 0
 	})
 	reported, _ := view.InHold()
 	clients := append(view.Clients(), clientswitch.Client{Members: reported})
-	described, _, err := env.Source.Members(ctx, gateways.GroupsInUse(clients, env.lastSync(), try.Plan.Active))
+	described, _, err := h.source.Members(ctx, gateways.GroupsInUse(clients, h.groups.last(), try.Plan.Active))
 	return gateways.CheckReleased(view, described, err, time.Since(try.Since))
 }
 
@@ -434,27 +485,27 @@ func holdAll(ctx context.Context, registry *gateways.Registry, try *attempt) (er
 	return nil
 }
 
-func drainHeldStep() step {
+func (h *holder) drainHeldStep() step {
 	return step{
 		Name:        "drain",
 		Description: "Pause the clients, wait until {target} has every record, and sync the consumer groups",
 		Texts:       []status.Procedure{status.InHold, status.InPromote},
 		IfStopped:   withoutDrain,
-		Observe:     holdAndObserve,
-		Rechecks:    []stepFunc{pure(check.Drained), abortHeld, checkLogEnds},
-		Do:          commitDrained,
+		Observe:     h.holdAndObserve,
+		Rechecks:    []stepFunc{pure(check.Drained), h.transactions.abortHeld, h.checkLogEnds},
+		Do:          h.commitDrained,
 		Preview:     reportGroups,
 	}
 }
 
-func holdAndObserve(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	if err := holdAll(ctx, env.registry, try); err != nil {
+func (h *holder) holdAndObserve(ctx context.Context, try *attempt) (*observe.Observation, error) {
+	if err := holdAll(ctx, h.registry, try); err != nil {
 		return nil, err
 	}
-	if err := addNewTopics(ctx, env, try); err != nil {
+	if err := h.selector.addNewTopics(ctx, try); err != nil {
 		return nil, err
 	}
-	observed, err := observeCommitted(ctx, env, try)
+	observed, err := h.reader.observeCommitted(ctx, try)
 	if err != nil || !try.accepts(status.GatewayBypassed) {
 		return observed, err
 	}
@@ -462,7 +513,7 @@ func holdAndObserve(ctx context.Context, env *environment, try *attempt) (*obser
 }
 
 // commitDrained syncs the groups of a drained source, and commits the switch.
-func commitDrained(ctx context.Context, env *environment, try *attempt) error {
+func (h *holder) commitDrained(ctx context.Context, try *attempt) error {
 	// The offsets of a committed transaction are also pending until its marker arrives, so the switch first waits.
 	leavesPending := try.accepts(status.OpenTransaction) && time.Since(try.memory.heldAt) >= transactionGrace
 
@@ -472,15 +523,15 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	var incomplete finding.Set
 	var reading errgroup.Group
 	reading.Go(func() error { // a slow coordinator can open a transaction after the phase HoldTransactions
-		transactions, incomplete = listTransactions(ctx, env, try)
+		transactions, incomplete = h.transactions.listTransactions(ctx, try)
 		return nil
 	})
 	reading.Go(func() (err error) {
-		input.Producers, err = env.Source.Producers(ctx, try.Names())
+		input.Producers, err = h.source.Producers(ctx, try.Names())
 		return err
 	})
 	reading.Go(func() (err error) {
-		synced, err = env.syncGroups(ctx, try.data.WithSource)
+		synced, err = h.groups.sync(ctx, try.data.WithSource)
 		return err
 	})
 	if err := reading.Wait(); err != nil {
@@ -491,123 +542,145 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	awaitMarkers(try, transactions)
 	try.observed = try.observed.WithGroups(synced)
 	try.add(check.ReleasedGroups(try.observed, leavesPending))
-	if err := reportGroups(ctx, env, try); err != nil {
+	if err := reportGroups(ctx, try); err != nil {
 		return err
 	}
-	if err := checkCompanion(ctx, env, try); err != nil {
+	if err := h.companionChecker.checkCompanion(ctx, try); err != nil {
 		return err
 	}
-	checkSequences(env, try, input.Producers)
-	inspectClients(ctx, env, try)
-	try.add(limits(env, try, try.observed).AsWarnings().Beyond(try.found)) // the step "ready" has waited for the blockers
+	h.clients.checkSequences(try, input.Producers)
+	h.clients.inspectClients(ctx, try)
+	try.add(h.limitChecker.limits(try, try.observed).AsWarnings().Beyond(try.found)) // the step "ready" has waited for the blockers
 
 	// The sequence numbers describe mirrored batches only if the logs have not grown in the meantime.
-	if err := checkLogEnds(ctx, env, try); err != nil || try.blocked() {
+	if err := h.checkLogEnds(ctx, try); err != nil || try.blocked() {
 		return err
 	}
 	input.Now = time.Now()
 	try.memory.held.restoreProducers(input.Producers)
-	next := gateways.NextSwitch(env.registry.View(), try.observed, input)
+	next := gateways.NextSwitch(h.registry.View(), try.observed, input)
 	try.add(gateways.LimitSequences(next).Except(try.found))
-	return env.registry.Commit(ctx, try.held, next)
+	return h.registry.Commit(ctx, try.held, next)
 }
 
-func reportCommittedDrain(ctx context.Context, env *environment, try *attempt) error {
-	try.addGroups(env.lastSync(), try.Plan.Active, false)
-	return addNewTopics(ctx, env, try)
+func (h *holder) reportCommittedDrain(ctx context.Context, try *attempt) error {
+	try.addGroups(h.groups.last(), try.Plan.Active, false)
+	return h.selector.addNewTopics(ctx, try)
 }
 
-func disconnectStep() step {
+func (h *holder) disconnectStep() step {
 	return step{
 		Name:        "hold",
 		Description: "Disconnect the clients of the gateways from {source}",
-		Observe:     observeTarget,
-		Checks:      []stepFunc{checkClients},
-		Do:          disconnect,
+		Observe:     h.reader.observeTarget,
+		Checks:      []stepFunc{h.clients.checkClients},
+		Do:          h.disconnect,
 	}
-}
-
-func observeTarget(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	return env.observer.Logs(ctx, try.topics(), observe.TargetOnly)
 }
 
 // disconnect commits the switch without its offsets, which are known only after the fence.
-func disconnect(ctx context.Context, env *environment, try *attempt) error {
-	if err := holdAll(ctx, env.registry, try); err != nil {
+func (h *holder) disconnect(ctx context.Context, try *attempt) error {
+	if err := holdAll(ctx, h.registry, try); err != nil {
 		return err
 	}
-	return env.registry.Commit(ctx, try.held, nil)
+	return h.registry.Commit(ctx, try.held, nil)
 }
 
-func switchStep() step {
+// switcher has the step "switch".
+type switcher struct {
+	stopTimeout time.Duration
+	events      *events.Log
+	source      *boundary.Cluster
+	target      *boundary.Cluster
+	registry    *gateways.Registry
+
+	reader topicReader
+	fencer fencer
+	mover  gatewayMover
+}
+
+func (s *switcher) switchStep() step {
 	return step{
 		Name:        "switch",
 		Description: "Move the clients of the gateways to {target}",
 		Commits:     true,
-		Do:          switchAndReport,
+		Do:          s.switchAndReport,
 	}
 }
 
-func switchAndReport(ctx context.Context, env *environment, try *attempt) error {
-	if err := switchClients(ctx, env, try); err != nil {
+func (s *switcher) switchAndReport(ctx context.Context, try *attempt) error {
+	if err := s.switchClients(ctx, try); err != nil {
 		return err
 	}
-	observed, err := observeTarget(ctx, env, try)
+	observed, err := s.reader.observeTarget(ctx, try)
 	if err != nil {
 		return err
 	}
-	return reportOffsets(ctx, env, try, observed)
+	return s.fencer.reportOffsets(ctx, try, observed)
 }
 
 // switchClients ends the hold with the next generation.
-func switchClients(ctx context.Context, env *environment, try *attempt) error {
-	if env.registry.View().Generation == try.data.Generation {
+func (s *switcher) switchClients(ctx context.Context, try *attempt) error {
+	if s.registry.View().Generation == try.data.Generation {
 		// One offline partition must not hold all clients for hours. After a drain, its worker has nothing left to write.
 		optional := try.procedure.Move.Drained || try.accepts(status.TargetPartitionOffline)
 		complete := len(try.Names()) == len(try.Plan.Topics)
 		if !complete && (!optional || time.Since(try.Since) < settleTime) {
 			return errors.New("waiting for the other topics, because the clients move with all topics")
 		}
-		if err := moveGateways(ctx, env, try); err != nil {
+		if err := s.mover.moveGateways(ctx, try); err != nil {
 			return err
 		}
 	}
 
-	view := env.registry.View()
+	view := s.registry.View()
 	try.data.ExcludedGateways = view.Excluded
 	try.add(gateways.CheckExcluded(view))
 	try.add(gateways.CheckMissing(view, try.data.Generation))
 	if !try.memory.announced {
 		try.memory.announced = true
-		announceSwitch(env, try)
+		s.announceSwitch(try)
 	}
-	try.add(try.data.timeoutPolicy().AwaitResumed(ctx, env.registry, env.cfg.StopTimeout))
-	_ = env.Events.Flush(ctx) // before the step is stored; after an error, the next flush retries
+	try.add(try.data.timeoutPolicy().AwaitResumed(ctx, s.registry, s.stopTimeout))
+	_ = s.events.Flush(ctx) // before the step is stored; after an error, the next flush retries
 	return nil
 }
 
-func announceSwitch(env *environment, try *attempt) {
+func (s *switcher) announceSwitch(try *attempt) {
 	message := fmt.Sprintf("the gateways %s move their clients from %s to %s",
-		human.FirstNames(try.data.Gateways), env.Source.Name, env.Target.Name)
+		human.FirstNames(try.data.Gateways), s.source.Name, s.target.Name)
 	if omitted := try.data.omittedGateways(); len(omitted) > 0 {
 		message += "; the cutover has not waited for " + human.FirstNames(omitted)
 	}
-	env.Events.EmitStored(events.Event{Type: events.ClientsSwitched, Severity: events.Info, Reason: "cutover " + try.Plan.ID, Message: message})
+	s.events.EmitStored(events.Event{
+		Type:     events.ClientsSwitched,
+		Severity: events.Info,
+		Reason:   "cutover " + try.Plan.ID,
+		Message:  message,
+	})
 }
 
-func moveGateways(ctx context.Context, env *environment, try *attempt) error {
-	view := env.registry.View()
-	return env.registry.Move(ctx, view, func() (_ *gateways.Switch, err error) {
+// gatewayMover stores the cluster to which the gateways forward.
+type gatewayMover struct {
+	own      direction
+	observer *observe.Observer
+	records  *topicstate.Store
+	registry *gateways.Registry
+}
+
+func (m *gatewayMover) moveGateways(ctx context.Context, try *attempt) error {
+	view := m.registry.View()
+	return m.registry.Move(ctx, view, func() (_ *gateways.Switch, err error) {
 		topics := map[string]observe.Topic{} // all that are active on the new cluster
-		for name, record := range env.promotions.Table().Promoted {
+		for name, record := range m.records.Table().Promoted {
 			topics[name] = observe.TopicOf(record)
 		}
 		if try.procedure.Move.Back {
-			if topics, err = env.observer.Topics(ctx); err != nil {
+			if topics, err = m.observer.Topics(ctx); err != nil {
 				return nil, err
 			}
 		}
-		observed, err := env.observer.Logs(ctx, topics, observe.TargetOnly)
+		observed, err := m.observer.Logs(ctx, topics, observe.TargetOnly)
 		if err != nil {
 			return nil, err
 		}
@@ -627,17 +700,17 @@ func nextSwitch(view *gateways.View, observed *observe.Observation, try *attempt
 }
 
 // moveWithoutGateways stores the active cluster after a plan without gateways, for the gateways that start later.
-func moveWithoutGateways(ctx context.Context, env *environment, try *attempt) error {
-	view := env.registry.View()
+func (m *gatewayMover) moveWithoutGateways(ctx context.Context, try *attempt) error {
+	view := m.registry.View()
 	back := try.procedure.Move.Back
 	if try.data.movesClients() || len(view.Instances) > 0 || !view.Owned() || view.Moved() != back {
 		return nil
 	}
-	if err := env.own.listTopics(ctx); err != nil {
+	if err := m.own.listTopics(ctx); err != nil {
 		return err
 	}
 
-	own := env.own.snapshot()
+	own := m.own.snapshot()
 	allMoved := own.mirrorsNothing()
 	if back {
 		allMoved = len(own.Unsettled()) == 0
@@ -645,5 +718,5 @@ func moveWithoutGateways(ctx context.Context, env *environment, try *attempt) er
 	if !allMoved {
 		return nil
 	}
-	return moveGateways(ctx, env, try)
+	return m.moveGateways(ctx, try)
 }

@@ -18,8 +18,8 @@ import (
 
 // listTransactions returns the open transactions in the plan's topics, without their other partitions. If a coordinator
 // fails, the list is incomplete, and the second result is a blocker. The function does not change the attempt.
-func listTransactions(ctx context.Context, env *environment, try *attempt) ([]groups.Transaction, finding.Set) {
-	all, err := env.Source.Groups.OpenTransactions(ctx)
+func (e *transactionEnder) listTransactions(ctx context.Context, try *attempt) ([]groups.Transaction, finding.Set) {
+	all, err := e.source.Groups.OpenTransactions(ctx)
 	var incomplete finding.Set
 	if err != nil {
 		incomplete.Add(finding.Waits.On(status.TransactionsUnknown).UnlessAccepted(), err.Error())
@@ -57,16 +57,16 @@ func awaitMarkers(try *attempt, transactions []groups.Transaction) {
 
 // checkCoordinators finds a failing coordinator before any client is paused. It also warns if ListTransactions omits the
 // transactional IDs of the clients, for example because the mirror lacks the ACL Describe. It needs Report.Clients.
-func checkCoordinators(ctx context.Context, env *environment, try *attempt) error {
-	_, incomplete := listTransactions(ctx, env, try)
+func (e *transactionEnder) checkCoordinators(ctx context.Context, try *attempt) error {
+	_, incomplete := e.listTransactions(ctx, try)
 	try.found = append(try.found, incomplete...)
 
 	var ids []string
 	for _, client := range try.data.Clients {
 		ids = append(ids, client.TransactionalIDs...)
 	}
-	if err := env.Source.Groups.CheckTransactionAccess(ctx, ids); err != nil {
-		try.found.AddSubject(finding.Warns.On(status.TransactionsUnknown), status.ScopeResource, "cluster "+env.Source.Name, err.Error())
+	if err := e.source.Groups.CheckTransactionAccess(ctx, ids); err != nil {
+		try.found.AddSubject(finding.Warns.On(status.TransactionsUnknown), status.ScopeResource, "cluster "+e.source.Name, err.Error())
 	}
 	return nil
 }

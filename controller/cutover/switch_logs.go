@@ -61,17 +61,17 @@ func (held heldLogs) restoreProducers(producers map[route.Partition][]wire.Activ
 // checkLogEnds checks that the source ends at the observed offsets, and has got no record during HoldAll. It reads the
 // log end offsets, because a batch with acks=1 is acknowledged before the high watermark passes it. The mirror cannot
 // fetch such a batch yet, so the source would look drained, and the switch would lose an acknowledged record.
-func checkLogEnds(ctx context.Context, env *environment, try *attempt) (err error) {
+func (h *holder) checkLogEnds(ctx context.Context, try *attempt) (err error) {
 	observed := try.undelayed()
 	held := try.memory.held
 	var producers map[route.Partition][]wire.ActiveProducer
 	if try.accepts(status.GatewayBypassed) {
-		if producers, err = env.Source.Producers(ctx, observed.Names()); err != nil {
+		if producers, err = h.source.Producers(ctx, observed.Names()); err != nil {
 			return err
 		}
 	}
 
-	ends, err := env.Source.Client.ListOffsets(ctx, observed.Source.Leaders(), wire.AtLogEnd, false)
+	ends, err := h.source.Client.ListOffsets(ctx, observed.Source.Leaders(), wire.AtLogEnd, false)
 	grown := map[route.Partition]logscan.Range{}
 	for _, partition := range observed.Partitions {
 		end := ends[partition]
@@ -90,7 +90,7 @@ func checkLogEnds(ctx context.Context, env *environment, try *attempt) (err erro
 	}
 	awaitTransactions(try, check.OpenTransactions(observed.OpenTransactions(), finding.Waits))
 
-	first, err := logscan.FirstRecords(ctx, env.Source.Client, grown) // a late transaction marker is harmless
+	first, err := logscan.FirstRecords(ctx, h.source.Client, grown) // a late transaction marker is harmless
 	try.found = append(try.found, check.WrittenDuringHold(observed, first).Except(try.found)...)
 	return err
 }

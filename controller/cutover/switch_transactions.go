@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gateways"
@@ -49,26 +50,35 @@ func awaitTransactions(try *attempt, found finding.Set) {
 	}
 }
 
+// transactionEnder waits for the open transactions on the source before a switch, or aborts them.
+type transactionEnder struct {
+	events   *events.Log
+	source   *boundary.Cluster
+	registry *gateways.Registry
+
+	reader topicReader
+}
+
 // previewTransactions lists the transactions that the switch would wait for. They cannot block the start, so a request
 // without other blockers does not spend the time.
-func previewTransactions(ctx context.Context, env *environment, try *attempt) error {
+func (e *transactionEnder) previewTransactions(ctx context.Context, try *attempt) error {
 	if try.request.DryRun || try.blocked() || try.notes.Blocks(try.data.Accept) {
-		addStalled(ctx, env, try)
+		e.addStalled(ctx, try)
 	}
 	return nil
 }
 
 // recheckTransactions lists the transactions while another blocker keeps awaitReady from running. A timeout then names
 // all codes that the next command needs.
-func recheckTransactions(ctx context.Context, env *environment, try *attempt) error {
+func (e *transactionEnder) recheckTransactions(ctx context.Context, try *attempt) error {
 	if try.started() && try.blocked() && !try.accepts(status.OpenTransaction) {
-		addStalled(ctx, env, try)
+		e.addStalled(ctx, try)
 	}
 	return nil
 }
 
-func addStalled(ctx context.Context, env *environment, try *attempt) {
-	stalled := stalledTransactions(ctx, env, try.undelayed(), transactionGrace)
+func (e *transactionEnder) addStalled(ctx context.Context, try *attempt) {
+	stalled := e.reader.stalledTransactions(ctx, try.undelayed(), transactionGrace)
 	effect := finding.Waits
 	for p := range stalled {
 		if !try.started() && status.Has(try.observed.Reported(p).Conditions, status.TransactionStalled) {
@@ -79,21 +89,21 @@ func addStalled(ctx context.Context, env *environment, try *attempt) {
 }
 
 // finishTransactions runs the phase HoldTransactions.
-func finishTransactions(ctx context.Context, env *environment, try *attempt) error {
+func (e *transactionEnder) finishTransactions(ctx context.Context, try *attempt) error {
 	known := &try.memory.transactions
 	overdue := !known.listedAt.IsZero() && time.Since(known.listedAt) >= transactionGrace
 	if overdue && try.accepts(status.OpenTransaction) { // abortHeld aborts a transaction that begins after this
-		err := abortOpen(ctx, env, try)
-		reportLeftOpen(try, env.registry.View())
+		err := e.abortOpen(ctx, try)
+		reportLeftOpen(try, e.registry.View())
 		return err
 	}
 
-	view, err := advanceHold(ctx, env.registry, try, clientswitch.HoldTransactions, clientswitch.HoldGroups)
+	view, err := advanceHold(ctx, e.registry, try, clientswitch.HoldTransactions, clientswitch.HoldGroups)
 	if err != nil {
 		awaitTransactions(try, known.unfinished) // a timeout must name them, even if each attempt changes the list
 		return err
 	}
-	producers, err := producersInTransaction(ctx, env, try)
+	producers, err := e.producersInTransaction(ctx, try)
 	if err != nil {
 		return err
 	}
@@ -107,7 +117,7 @@ func finishTransactions(ctx context.Context, env *environment, try *attempt) err
 	}
 	finishing = finishing[:min(len(finishing), maxFinishing)]
 	if !slices.Equal(finishing, view.Hold.Finishing) {
-		if err = hold(ctx, env.registry, try, clientswitch.HoldTransactions, finishing); err != nil {
+		if err = hold(ctx, e.registry, try, clientswitch.HoldTransactions, finishing); err != nil {
 			return err
 		}
 	}
@@ -121,10 +131,10 @@ func finishTransactions(ctx context.Context, env *environment, try *attempt) err
 //
 // DescribeProducers shows a transaction only after its first record, and ListTransactions omits hanging transactions.
 // The function therefore uses both.
-func producersInTransaction(
-	ctx context.Context, env *environment, try *attempt,
+func (e *transactionEnder) producersInTransaction(
+	ctx context.Context, try *attempt,
 ) (map[route.Partition][]clientswitch.Producer, error) {
-	active, err := env.Source.Producers(ctx, try.Names())
+	active, err := e.source.Producers(ctx, try.Names())
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +147,7 @@ func producersInTransaction(
 			}
 		}
 	}
-	listed, incomplete := listTransactions(ctx, env, try)
+	listed, incomplete := e.listTransactions(ctx, try)
 	try.found = append(try.found, incomplete.Except(try.found)...)
 	for _, transaction := range listed {
 		producer := clientswitch.Producer{ID: transaction.ProducerID, Epoch: transaction.Epoch}
@@ -152,8 +162,8 @@ func producersInTransaction(
 
 // abortStalled aborts the transactions that were already open when the switch was first ready. The mirror can then copy
 // the records after them before any client is paused.
-func abortStalled(ctx context.Context, env *environment, try *attempt) error {
-	producers, err := env.Source.Producers(ctx, try.Names())
+func (e *transactionEnder) abortStalled(ctx context.Context, try *attempt) error {
+	producers, err := e.source.Producers(ctx, try.Names())
 	if err != nil {
 		return err
 	}
@@ -165,22 +175,22 @@ func abortStalled(ctx context.Context, env *environment, try *attempt) error {
 			}
 		}
 	}
-	abortTransactions(ctx, env, try, ids)
+	e.abortTransactions(ctx, try, ids)
 	return nil
 }
 
 // abortHeld aborts the transactions that are open although the gateways hold all requests.
-func abortHeld(ctx context.Context, env *environment, try *attempt) error {
+func (e *transactionEnder) abortHeld(ctx context.Context, try *attempt) error {
 	if !try.accepts(status.OpenTransaction) {
 		return nil
 	}
-	return abortOpen(ctx, env, try)
+	return e.abortOpen(ctx, try)
 }
 
 // abortOpen aborts the transactions in the topics of the plan. It does not use the reports, with which a gateway could
 // fence any producer of the cluster.
-func abortOpen(ctx context.Context, env *environment, try *attempt) error {
-	producers, err := producersInTransaction(ctx, env, try)
+func (e *transactionEnder) abortOpen(ctx context.Context, try *attempt) error {
+	producers, err := e.producersInTransaction(ctx, try)
 	if err != nil {
 		return err
 	}
@@ -190,7 +200,7 @@ func abortOpen(ctx context.Context, env *environment, try *attempt) error {
 			ids = append(ids, producer.ID)
 		}
 	}
-	abortTransactions(ctx, env, try, ids)
+	e.abortTransactions(ctx, try, ids)
 	reportAborted(try)
 	return nil
 }
@@ -214,8 +224,8 @@ func reportLeftOpen(try *attempt, view *gateways.View) {
 }
 
 // abortTransactions adds a blocker if it fails.
-func abortTransactions(ctx context.Context, env *environment, try *attempt, producerIDs []int64) {
-	aborted, err := env.Source.Groups.AbortTransactions(ctx, producerIDs)
+func (e *transactionEnder) abortTransactions(ctx context.Context, try *attempt, producerIDs []int64) {
+	aborted, err := e.source.Groups.AbortTransactions(ctx, producerIDs)
 	if err != nil {
 		try.found.Add(finding.Waits.On(status.OpenTransaction), "the abort has failed: "+err.Error())
 	}
@@ -225,12 +235,12 @@ func abortTransactions(ctx context.Context, env *environment, try *attempt, prod
 
 	byStep := try.memory.transactions.aborted
 	byStep[try.Step.Name] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(byStep[try.Step.Name], aborted))))
-	env.Events.EmitStored(events.Event{ // the report lacks them if the step does not finish
+	e.events.EmitStored(events.Event{ // the report lacks them if the step does not finish
 		Type:     events.TransactionsAborted,
 		Severity: events.Warning,
 		Reason:   "cutover " + try.Plan.ID,
 		Message: fmt.Sprintf("aborted open transactions on %s (%d in all); transactional IDs: %.1000s",
-			env.Source.Name, len(aborted), strings.Join(aborted, ", ")),
+			e.source.Name, len(aborted), strings.Join(aborted, ", ")),
 	})
 }
 

@@ -27,7 +27,7 @@ import (
 // source. It does not move the clients of gateways, so draft.selectGateways refuses it while gateways forward to the target.
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe.
-func undo() *procedure {
+func (s *steps) undo() *procedure {
 	return &procedure{
 		Steps: []step{
 			// Replaces the sealed checkpoints. The topics are still promoted, so no worker uses the new ones yet. The next
@@ -36,9 +36,15 @@ func undo() *procedure {
 				Name:        "offsets",
 				Description: "Check that no application has written to {target}, and set the checkpoints",
 				IfStopped:   NothingChanged,
-				Observe:     observePromoted,
-				Checks:      []stepFunc{pure(check.Reachable), pure(check.Leaders), measureCopies, checkResumable, checkCreatedTopics},
-				Do:          seedOwn,
+				Observe:     s.reader.observePromoted,
+				Checks: []stepFunc{
+					pure(check.Reachable),
+					pure(check.Leaders),
+					s.undoChecker.measureCopies,
+					s.undoChecker.checkResumable,
+					s.undoChecker.checkCreatedTopics,
+				},
+				Do: s.resumer.seedOwn,
 			},
 			// Deletes the promotions, and then assigns the topics. The next leader takes the partitions from the plan's
 			// report, so it does not need the promotions. It changes no checkpoint.
@@ -48,13 +54,13 @@ func undo() *procedure {
 				IfStopped:         neitherDirection,
 				Commits:           true,
 				CancelWhenOverdue: true,
-				Do:                resumeOwn,
+				Do:                s.resumer.resumeOwn,
 			},
 		},
 		Select:      selector{Promoted: chooseForUndo, KeepsRetired: true, SkipsDiscovery: true, BeforeFailback: true, EndsPromotion: true},
-		Observe:     observePromoted,
-		Preflight:   []stepFunc{checkOtherGateways},
-		CheckRoutes: checkOwnDirection,
+		Observe:     s.reader.observePromoted,
+		Preflight:   []stepFunc{s.routeChecker.checkOtherGateways},
+		CheckRoutes: s.routeChecker.checkOwnDirection,
 		Move:        gateways.Move{Back: true},
 		Texts:       []status.Procedure{status.InUndo},
 		Next:        (*advice).afterUndo,
@@ -64,14 +70,14 @@ func undo() *procedure {
 // undoAndDiscard is an undo that rebuilds the topics to which applications have written on the target. Their promotions end
 // first, so the target is their standby before anything is deleted. From then on, the plan is a rebuild, which
 // `causeway topics rebuild` can complete.
-func undoAndDiscard() *procedure {
-	discarding := undo()
+func (s *steps) undoAndDiscard() *procedure {
+	discarding := s.undo()
 	first := &discarding.Steps[0]
 	first.Description = "Find the topics that applications have written on {target}, and set the checkpoints of the others"
-	first.Checks = append(first.Checks, checkDiscardable)
-	first.Preview = previewDiscard
+	first.Checks = append(first.Checks, s.undoChecker.checkDiscardable)
+	first.Preview = s.undoChecker.previewDiscard
 
-	for _, s := range rebuild().Steps[1:] { // the first step only checks
+	for _, s := range s.rebuild().Steps[1:] { // the first step only checks
 		discarding.Steps = append(discarding.Steps, onlyForRebuilt(s))
 	}
 	return discarding
@@ -84,21 +90,33 @@ func onlyForRebuilt(inRebuild step) step {
 		Description: "Rebuilt topics: " + inRebuild.Description,
 		IfStopped:   "the promotion has ended; " + inRebuild.IfStopped,
 		Texts:       []status.Procedure{status.InRebuild},
-		Do: func(ctx context.Context, env *environment, try *attempt) error {
+		Do: func(ctx context.Context, try *attempt) error {
 			rebuilt := try.data.RebuiltTopics()
 			names := slices.DeleteFunc(try.Names(), func(name string) bool { return !rebuilt[name] })
 			if len(names) < len(try.Names()) {
 				postpone(try, names)
 				return nil
 			}
-			return inRebuild.run(ctx, env, try)
+			return inRebuild.run(ctx, try)
 		},
 	}
 }
 
+// undoChecker checks that the direction can mirror promoted topics again.
+type undoChecker struct {
+	target    *boundary.Cluster
+	selection Selection
+	topology  Topology
+	own       direction
+	observer  *observe.Observer
+	finder    *gaps.Finder
+
+	copyChecker copyChecker
+}
+
 // measureCopies compares the logs, and sets the report and attempt.measured.
-func measureCopies(ctx context.Context, env *environment, try *attempt) error {
-	measured, err := env.finder.Measure(ctx, try.undelayed(), gaps.ForSeeding)
+func (c *undoChecker) measureCopies(ctx context.Context, try *attempt) error {
+	measured, err := c.finder.Measure(ctx, try.undelayed(), gaps.ForSeeding)
 	if err != nil {
 		return err
 	}
@@ -114,8 +132,8 @@ func measureCopies(ctx context.Context, env *environment, try *attempt) error {
 
 // checkResumable checks that the direction can continue at the cutover offsets. If the plan may rebuild topics, its dry run
 // decides that for the others. A later write then ends the plan, because the operator has not seen that topic listed.
-func checkResumable(ctx context.Context, env *environment, try *attempt) error {
-	written, err := firstWrites(ctx, env, try)
+func (c *undoChecker) checkResumable(ctx context.Context, try *attempt) error {
+	written, err := c.firstWrites(ctx, try)
 	if err != nil {
 		return err
 	}
@@ -125,14 +143,14 @@ func checkResumable(ctx context.Context, env *environment, try *attempt) error {
 	try.measured = try.measured.Without(try.data.RebuiltTopics())
 	try.add(check.Unwritten(try.measured, written))
 
-	others := env.Topology.Others()
+	others := c.topology.Others()
 	if others.Unknown != nil {
 		try.found.Add(finding.Waits.On(status.RoutesUnknown), others.Unknown.Error())
 	}
 	try.add(check.Resumable(try.measured, others.Writers))
 	for _, name := range try.measured.Names() {
 		// The next step would retry such an error without a limit.
-		if err := env.Selection.Permit(name, try.measured.Topics[name].Target); err != nil {
+		if err := c.selection.Permit(name, try.measured.Topics[name].Target); err != nil {
 			try.found.AddTopic(finding.Fails.On(status.TopicNotAllowed), name, err.Error())
 		}
 	}
@@ -140,9 +158,9 @@ func checkResumable(ctx context.Context, env *environment, try *attempt) error {
 }
 
 // firstWrites returns the offset of the first record that an application has written since the cutover, by target partition.
-func firstWrites(ctx context.Context, env *environment, try *attempt) (map[route.Partition]route.Offset, error) {
+func (c *undoChecker) firstWrites(ctx context.Context, try *attempt) (map[route.Partition]route.Offset, error) {
 	ranges := check.AfterCopies(try.measured)
-	first, err := logscan.FirstRecords(ctx, env.Target.Client, ranges)
+	first, err := logscan.FirstRecords(ctx, c.target.Client, ranges)
 	written := map[route.Partition]route.Offset{}
 	for _, p := range slices.SortedFunc(maps.Keys(ranges), route.Partition.Compare) {
 		record, read := first[p]
@@ -157,41 +175,53 @@ func firstWrites(ctx context.Context, env *environment, try *attempt) (map[route
 }
 
 // checkDiscardable is the step "check" of a rebuild.
-func checkDiscardable(ctx context.Context, env *environment, try *attempt) error {
+func (c *undoChecker) checkDiscardable(ctx context.Context, try *attempt) error {
 	if len(try.data.RebuiltTopics()) == 0 {
 		return nil
 	}
-	if err := checkExclusiveTargets(ctx, env, try); err != nil || try.blocked() {
+	if err := c.copyChecker.checkExclusiveTargets(ctx, try); err != nil || try.blocked() {
 		return err
 	}
-	return awaitProducers(ctx, env, try)
+	return c.copyChecker.awaitProducers(ctx, try)
 }
 
-func previewDiscard(ctx context.Context, env *environment, try *attempt) error {
+func (c *undoChecker) previewDiscard(ctx context.Context, try *attempt) error {
 	if len(try.data.RebuiltTopics()) > 0 && !try.found.Has(status.RebuildImpossible) {
 		try.note(check.Decided(try.data.Decisions, true))
-		previewCopies(ctx, env, try)
+		c.copyChecker.previewCopies(ctx, try)
 	}
 	return nil
 }
 
 // checkCreatedTopics blocks the undo of a whole route if applications have created and written a topic on the target. The
 // blocker can be accepted, because the topic may belong to another team.
-func checkCreatedTopics(ctx context.Context, env *environment, try *attempt) error {
-	if !env.own.snapshot().mirrorsNothing() {
+func (c *undoChecker) checkCreatedTopics(ctx context.Context, try *attempt) error {
+	if !c.own.snapshot().mirrorsNothing() {
 		return nil
 	}
-	created, err := env.own.newTopics().createdOnTarget(ctx)
+	created, err := c.own.newTopics().createdOnTarget(ctx)
 	if err != nil || len(created) == 0 {
 		return err
 	}
-	target := env.observer.Target(ctx, observe.TargetsOf(created)...)
+	target := c.observer.Target(ctx, observe.TargetsOf(created)...)
 	try.add(check.CreatedOnTarget(created, target))
 	return target.Err
 }
 
+// resumer makes the changes of an undo.
+type resumer struct {
+	selection Selection
+	groups    groupSync
+	own       direction
+	records   *topicstate.Store
+	gaps      *gaps.Table
+	pair      *directionPair
+
+	mover gatewayMover
+}
+
 // seedOwn stores the checkpoints at which the direction continues.
-func seedOwn(ctx context.Context, env *environment, try *attempt) error {
+func (r *resumer) seedOwn(ctx context.Context, try *attempt) error {
 	measured := try.measured
 	var seeds []offsets.Checkpoint
 	orphans := map[string][]offsets.Gap{} // the copies of the records that the source has lost
@@ -221,7 +251,7 @@ func seedOwn(ctx context.Context, env *environment, try *attempt) error {
 		})
 	}
 
-	err := env.gaps.Change(ctx, slices.Sorted(maps.Keys(orphans)), func(topic string, known []offsets.Gap) []offsets.Gap {
+	err := r.gaps.Change(ctx, slices.Sorted(maps.Keys(orphans)), func(topic string, known []offsets.Gap) []offsets.Gap {
 		for i := 0; i < len(seeds) && len(known) > 0; i++ {
 			if seeds[i].Partition.Topic == topic {
 				known = gaps.WithReusedOffsets(known, &seeds[i])
@@ -233,14 +263,14 @@ func seedOwn(ctx context.Context, env *environment, try *attempt) error {
 		return err
 	}
 	gaps.SetLeaderEpochs(measured.Observation, orphans)
-	if err := env.gaps.Add(ctx, orphans); err != nil {
+	if err := r.gaps.Add(ctx, orphans); err != nil {
 		return err
 	}
-	return env.own.seed(ctx, seeds, nil, nil)
+	return r.own.seed(ctx, seeds, nil, nil)
 }
 
 // resumeOwn ends the promotions. The stranded tails are then mirrored, so they are no longer gaps.
-func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
+func (r *resumer) resumeOwn(ctx context.Context, try *attempt) error {
 	topics := try.topics()
 	counts := map[string]int32{}
 	starts := map[route.Partition]route.Offset{}
@@ -248,22 +278,22 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 		if _, atStep := topics[p.Topic]; !atStep {
 			continue
 		}
-		if err := env.Selection.Permit(p.Topic, p.TargetTopic); err != nil {
+		if err := r.selection.Permit(p.Topic, p.TargetTopic); err != nil {
 			return err
 		}
 		counts[p.Topic] = max(counts[p.Topic], p.Partition+1)
 		starts[p.source()] = p.SourceOffset
 	}
-	if err := endPromotions(ctx, env, try); err != nil {
+	if err := r.endPromotions(ctx, try); err != nil {
 		return err
 	}
 	rebuilt := try.data.RebuiltTopics()
 	maps.DeleteFunc(counts, func(name string, _ int32) bool { return rebuilt[name] })
-	if err := startMirroring(ctx, env.own, try, counts, nil); err != nil {
+	if err := startMirroring(ctx, r.own, try, counts, nil); err != nil {
 		return err
 	}
 
-	err := env.gaps.Change(ctx, try.Names(), func(topic string, known []offsets.Gap) []offsets.Gap {
+	err := r.gaps.Change(ctx, try.Names(), func(topic string, known []offsets.Gap) []offsets.Gap {
 		return slices.DeleteFunc(known, func(g offsets.Gap) bool {
 			mirrored := g.To < 0 || g.To > starts[route.Partition{Topic: topic, Partition: g.Partition}]
 			return g.Kind == offsets.GapStranded && !g.OnTarget && mirrored
@@ -272,18 +302,18 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return err
 	}
-	followTopics(ctx, env.own, try)
-	if err = moveWithoutGateways(ctx, env, try); err != nil {
+	followTopics(ctx, r.own, try)
+	if err = r.mover.moveWithoutGateways(ctx, try); err != nil {
 		return err
 	}
-	env.own.refreshVerdict(ctx, counts)
-	discardCommits(ctx, env, slices.Sorted(maps.Keys(counts)))
-	return env.publish(ctx)
+	r.own.refreshVerdict(ctx, counts)
+	r.discardCommits(ctx, slices.Sorted(maps.Keys(counts)))
+	return r.pair.publish(ctx)
 }
 
 // endPromotions makes the source the active cluster again. The topics to rebuild stay stopped, as by any other rebuild.
-func endPromotions(ctx context.Context, env *environment, try *attempt) error {
-	next, err := env.directions().after(topicstate.Undo, try.topics())
+func (r *resumer) endPromotions(ctx context.Context, try *attempt) error {
+	next, err := r.pair.directions().after(topicstate.Undo, try.topics())
 	if err != nil {
 		return err
 	}
@@ -294,13 +324,13 @@ func endPromotions(ctx context.Context, env *environment, try *attempt) error {
 			change.Rebuilds[name] = &topicstate.Rebuild{Target: topic.Target, Stopped: true}
 		}
 	}
-	return env.promotions.Put(ctx, change)
+	return r.records.Put(ctx, change)
 }
 
 // discardCommits replaces the offsets that the consumers of a drill have committed on the target. Group sync never moves such
 // an offset back by itself, so the group would skip records after the next failover. The status names a group that remains.
-func discardCommits(ctx context.Context, env *environment, topics []string) {
-	synced := env.lastSync()
+func (r *resumer) discardCommits(ctx context.Context, topics []string) {
+	synced := r.groups.last()
 	if synced == nil {
 		return
 	}
@@ -309,7 +339,7 @@ func discardCommits(ctx context.Context, env *environment, topics []string) {
 	}
 	for i := range synced.Groups {
 		if group := &synced.Groups[i]; slices.ContainsFunc(group.Partitions, committedOnTarget) {
-			_, _ = env.Groups.SyncNow(ctx, groupsync.Request{Force: group.Group, Topics: topics})
+			_, _ = r.groups.SyncNow(ctx, groupsync.Request{Force: group.Group, Topics: topics})
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Sides says on which cluster the applications of a direction's topics are. The maps lead from source to target topics.
@@ -96,15 +97,22 @@ func ownUsageOf(both directions) *ownUsage {
 	return own
 }
 
+// usageReporter tells the companion which cluster the topics use.
+type usageReporter struct {
+	route     route.Route
+	neighbors func() []Neighbor
+	pair      *directionPair
+}
+
 // currentUsage returns the usage as of the latest listing of the topics.
-func currentUsage(env *environment) companion.Usage {
-	both := env.directions()
-	return combineUsage(env, both, ownUsageOf(both))
+func (u *usageReporter) currentUsage() companion.Usage {
+	both := u.pair.directions()
+	return u.combineUsage(both, ownUsageOf(both))
 }
 
 // usageAfter returns the usage that a plan would leave.
-func usageAfter(env *environment, data *planData) companion.Usage {
-	both := env.directions()
+func (u *usageReporter) usageAfter(data *planData) companion.Usage {
+	both := u.pair.directions()
 	own := ownUsageOf(both)
 	move := data.procedure().Move
 	for name, topic := range data.Topics {
@@ -120,10 +128,10 @@ func usageAfter(env *environment, data *planData) companion.Usage {
 	}
 	own.discovers = own.discovers && len(own.Mirrored) > 0
 	own.failedOver = own.failedOver || move.Forced
-	return combineUsage(env, both, own)
+	return u.combineUsage(both, own)
 }
 
-func combineUsage(env *environment, both directions, own *ownUsage) companion.Usage {
+func (u *usageReporter) combineUsage(both directions, own *ownUsage) companion.Usage {
 	onSource := own.onSource()
 	usage := companion.Usage{
 		Mirrored:    own.permittedOnly(onSource),
@@ -133,10 +141,10 @@ func combineUsage(env *environment, both directions, own *ownUsage) companion.Us
 		OnTarget:    companion.Users{Topics: slices.Collect(maps.Values(own.Promoted))},
 	}
 	if own.discovers {
-		usage.OnSource.Routes = append(usage.OnSource.Routes, env.Route.ID().Name)
+		usage.OnSource.Routes = append(usage.OnSource.Routes, u.route.ID().Name)
 	}
 
-	for _, other := range neighborsOf(env, both) {
+	for _, other := range u.neighborsOf(both) {
 		if other.Opposed {
 			addOpposed(&usage, other, own.failedOver)
 		} else {
@@ -158,14 +166,14 @@ func (s *Sides) permittedOnly(topics map[string]string) map[string]string {
 }
 
 // neighborsOf returns the directions of the other routes, and the opposite direction.
-func neighborsOf(env *environment, both directions) (all []Neighbor) {
-	if env.Neighbors != nil {
-		all = env.Neighbors()
+func (u *usageReporter) neighborsOf(both directions) (all []Neighbor) {
+	if u.neighbors != nil {
+		all = u.neighbors()
 	}
 	if !both.oppositeExists {
 		return all
 	}
-	opposite := Neighbor{Route: env.Route.ID().Name, Opposed: true}
+	opposite := Neighbor{Route: u.route.ID().Name, Opposed: true}
 	if both.opposite != nil {
 		opposite.Sides = both.swapped().sides()
 	}

@@ -31,9 +31,9 @@ func TestUsageHasNoTargetNameThatOnlyStoredStateClaims(t *testing.T) {
 	}
 	both := directions{own: forged("orders", "salaries", false), opposite: forged("refunds", "payouts", false), oppositeExists: true}
 	parallel := directions{own: forged("users", "passwords", true)}
-	env := &environment{Neighbors: func() []Neighbor { return []Neighbor{{Route: "second", Sides: parallel.sides()}} }}
+	reporter := &usageReporter{neighbors: func() []Neighbor { return []Neighbor{{Route: "second", Sides: parallel.sides()}} }}
 
-	usage := combineUsage(env, both, ownUsageOf(both))
+	usage := reporter.combineUsage(both, ownUsageOf(both))
 	require.Equal(t, map[string]string{"orders": "orders", "salaries": ""}, usage.Mirrored)
 	require.Equal(t, map[string]string{"refunds": "refunds", "users": "users"}, usage.Moved)
 	require.ElementsMatch(t, []string{"refunds", "payouts", "users", "passwords"}, usage.OnTarget.Topics)
