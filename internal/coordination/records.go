@@ -16,6 +16,7 @@ const (
 	keyLeader   = "leader"    // the session of the node whose term is current
 	keyRoute    = "route"     // Route
 	keyFrozen   = "frozen"    // present while partition moves are disabled
+	keyMoved    = "moved"     // present while the state belongs to another name of the route; see rename.go
 	keyTopic    = "topics/"   // storedTopic
 	keySettings = "settings/" // route.TopicSettings
 	keyExcluded = "excluded/" // present if an operator has removed the topic

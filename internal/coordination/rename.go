@@ -23,7 +23,10 @@ import (
 //
 //  1. The forward direction recognizes the former route, and stores the rename in StoredRoutes.Renamed.
 //  2. Each direction copies the state of its former name. The assignment comes last, because it starts the workers.
-//  3. It deletes the assignment of its former name. The rest stays, because workers of that name may still be draining.
+//  3. It marks its former name as moved, so that nothing is copied twice, and deletes the assignment of that name.
+//
+// The rest of the former state stays. Workers of that name may still be draining, and a process with the old file may
+// lead again. Without the exclusions, its discovery would add the topics that an operator has removed.
 
 // Successor is what the configuration says about a direction that may have had another name.
 type Successor struct {
@@ -114,6 +117,10 @@ func (r *RouteClient) FollowRename(ctx context.Context, s Successor) (former str
 			former = name
 		}
 	}
+
+	if r.refresh().moved { // a former name is in use again, and continues no other route
+		return former, r.deleteKeys(ctx, r.prefix, keyMoved)
+	}
 	return former, nil
 }
 
@@ -192,39 +199,57 @@ func (r *RouteClient) findFormer(ctx context.Context, s Successor, catalog Store
 	return best.name, nil
 }
 
-// moveFrom is steps 2 and 3. It reports whether the former direction had topics.
-func (r *RouteClient) moveFrom(ctx context.Context, former route.ID) (moved bool, err error) {
+// moveFrom is steps 2 and 3. It reports whether it has copied topics.
+func (r *RouteClient) moveFrom(ctx context.Context, former route.ID) (copied bool, err error) {
 	key := former.StorageKey()
 	if _, running := r.node.campaigns.Load(key); running {
 		return false, errFormerRunning
 	}
 	state, err := r.node.stateOf(ctx, key)
-	if err != nil || !state.hasTopics() {
+	if err != nil {
 		return false, err
 	}
 	defer r.refresh()
 
-	if !r.refresh().hasTopics() { // otherwise an earlier leader has completed the copy, and workers may have started
-		if err = r.copyFrom(ctx, former); err != nil {
+	prefix := routePrefix(key)
+	if !state.moved {
+		if err = r.takeState(ctx, former, state); err != nil {
+			return false, err
+		}
+		mark := func(string, []byte) ([]byte, error) { return encode(true), nil }
+		if err = r.node.state.Update(ctx, []string{prefix + keyMoved}, mark); err != nil {
 			return false, err
 		}
 	}
-	prefix := routePrefix(key)
-	if err = kv.Copy(ctx, r.node.state, prefix, r.prefix, state.assigns); err != nil {
-		return false, err
-	}
+	return state.hasTopics(), r.deleteKeys(ctx, prefix, state.assignmentKeys()...)
+}
 
-	keys, err := r.node.state.Keys(ctx, prefix)
-	if err != nil {
-		return false, err
-	}
-	var assignment []string
-	for _, key := range keys {
-		if state.assigns(key) {
-			assignment = append(assignment, prefix+key)
+// takeState is step 2. state is the state of the former direction.
+func (r *RouteClient) takeState(ctx context.Context, former route.ID, state *snapshot) error {
+	if own := r.refresh(); own.moved { // the route returns to an earlier name, whose topics are outdated
+		if err := r.deleteKeys(ctx, r.prefix, slices.Concat(own.assignmentKeys(), own.exclusionKeys())...); err != nil {
+			return err
+		}
+		if err := r.deleteKeys(ctx, r.prefix, keyMoved); err != nil {
+			return err
 		}
 	}
-	return true, r.node.state.Update(ctx, assignment, func(string, []byte) ([]byte, error) { return nil, nil })
+	if !state.hasTopics() {
+		return nil
+	}
+
+	if !r.refresh().hasTopics() { // otherwise an earlier leader has completed the copy, and workers may have started
+		if err := r.copyFrom(ctx, former); err != nil {
+			return err
+		}
+	}
+	return kv.Copy(ctx, r.node.state, routePrefix(former.StorageKey()), r.prefix, state.assigns)
+}
+
+// deleteKeys deletes versioned keys of the route that has the given prefix.
+func (r *RouteClient) deleteKeys(ctx context.Context, prefix string, keys ...string) error {
+	defer r.refresh()
+	return r.node.state.Update(ctx, prefixed(prefix, keys), func(string, []byte) ([]byte, error) { return nil, nil })
 }
 
 // copyFrom copies everything but the assignment. It replaces what is left from an earlier use of the route's name.
@@ -275,8 +300,18 @@ func (r *RouteClient) copyFrom(ctx context.Context, former route.ID) error {
 	})
 }
 
-// hasTopics reports whether the route mirrors a topic, or has stopped one.
-func (s *snapshot) hasTopics() bool { return len(s.Topics)+len(s.Excluded)+len(s.Unreadable) > 0 }
+// hasTopics reports whether the route mirrors a topic, or has stopped one. What is left after a move does not count.
+func (s *snapshot) hasTopics() bool {
+	return !s.moved && len(s.Topics)+len(s.Excluded)+len(s.Unreadable) > 0
+}
+
+func (s *snapshot) assignmentKeys() []string {
+	return prefixed(keyTopic, slices.AppendSeq(s.TopicNames(), maps.Keys(s.Unreadable)))
+}
+
+func (s *snapshot) exclusionKeys() []string {
+	return prefixed(keyExcluded, slices.Collect(maps.Keys(s.Excluded)))
+}
 
 // assigns reports whether a key of the route holds the assignment or the exclusion of one of its topics.
 func (s *snapshot) assigns(key string) bool {

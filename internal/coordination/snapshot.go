@@ -17,6 +17,7 @@ type snapshot struct {
 
 	roster   *roster
 	leader   string                           // the session in the record keyLeader
+	moved    bool                             // keyMoved is present
 	sessions map[string]string                // by worker
 	draining map[string]bool                  // by worker
 	views    map[string]map[string]storedView // topic → worker, including workers that are gone
@@ -116,6 +117,8 @@ func (s *snapshot) apply(key string, value []byte, stale map[string]bool, shared
 		return json.Unmarshal(value, &s.leader)
 	case keyFrozen:
 		s.Balancing = value == nil
+	case keyMoved:
+		s.moved = value != nil
 	case keyTopic:
 		return s.applyTopic(name, value, shared)
 	case keySettings:

@@ -185,23 +185,24 @@ func TestRollingRestartRenamesARouteThatMirrorsBack(t *testing.T) {
 		file := func(name string) string {
 			return "{name: " + name + ", source: a, target: b, topics: {include: ['.*']}}"
 		}
-		d.a.create("orders", "audit")
+		d.a.create("orders", "audit", "logs")
 		processes := []*process{d.startRoutes(file("old")), d.startRoutes(file("old"))}
 		d.a.write("orders", "audit")
-		d.run("wait")
+		d.run("wait", "topics remove --yes logs")
 		d.awaitExit(exitOK, "promote --reverse --to b --topics orders --yes")
 
 		for _, name := range []string{"new", "old"} {
 			for i := range processes {
 				processes[i].stop()
 				processes[i] = d.startRoutes(file(name))
-				d.a.write("audit")
+				d.a.write("audit", "logs")
 				d.b.write("orders")
 			}
 			d.awaitExit(exitOK, "wait --route "+name)
 			d.awaitExit(exitOK, "status")
 			d.a.awaitCount("orders", d.b.count("orders"))
 			d.requireEqual("orders,audit")
+			require.Zero(t, d.b.count("logs"), "a removed topic is mirrored again")
 		}
 		d.run("promote --reverse --to a --yes")
 	})
