@@ -28,18 +28,18 @@ func (a admission) discovered(ctx context.Context, found []string) (admitted []s
 	}
 	a.deletions.findUsedCopies(ctx)
 
-	unrecorded := map[string]string{} // the target topics
+	created := map[string]string{} // the target of each new or recreated topic
 	for _, name := range found {
 		switch state := both.stateOf(name); {
 		case state.Stopped(), both.opposite != nil && both.opposite.plans.Busy(a.targetName(name)):
-		case state.Phase == topicstate.None:
-			unrecorded[name] = a.targetName(name)
+		case state.Phase == topicstate.None, state.Phase == topicstate.Deleted && both.own.direction == route.Forward:
+			created[name] = a.targetName(name)
 		default:
 			admitted = append(admitted, name)
 		}
 	}
 
-	added, err := a.withoutRecord(ctx, both, unrecorded)
+	added, err := a.ownNewTopics(ctx, both, created)
 	if err != nil {
 		return nil, err
 	}
@@ -47,8 +47,8 @@ func (a admission) discovered(ctx context.Context, found []string) (admitted []s
 	return admitted, a.record(ctx, admitted)
 }
 
-// withoutRecord returns the topics that belong to this direction.
-func (a admission) withoutRecord(ctx context.Context, both directions, targets map[string]string) ([]string, error) {
+// ownNewTopics returns the new or recreated topics that belong to this direction.
+func (a admission) ownNewTopics(ctx context.Context, both directions, targets map[string]string) ([]string, error) {
 	if both.own.direction == route.Forward {
 		return a.pair.own.newTopics().ofSource(ctx, targets)
 	}
@@ -86,7 +86,7 @@ func (a admission) checkNamed(ctx context.Context, name string) error {
 // record stores that the direction mirrors topics. The opposite direction gets its copy of a new state first, so that it
 // never discovers the copies of these topics.
 func (a admission) record(ctx context.Context, topics []string) error {
-	if err := a.deletions.prepareReturn(ctx, topics); err != nil {
+	if err := a.deletions.prepareRecreated(ctx, topics); err != nil {
 		return err
 	}
 

@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// deletions stores the records of the topics that the active cluster has deleted, and prepares their return. The copy of such
+// deletions stores the records of the topics that the active cluster has deleted, and prepares their successors. The copy of such
 // a topic stays, and its record keeps the opposite direction from discovering that copy. It is safe for concurrent use.
 type deletions struct {
 	route      route.Route
@@ -64,7 +64,7 @@ func (d *deletions) record(ctx context.Context, manual map[string]bool) (deleted
 	}
 	uncopied := map[string][]offsets.Gap{}
 	for name, transition := range next {
-		transition.Deletion = &topicstate.Deletion{Manual: manual[name], Copy: copyOf(copies, transition.Target)}
+		transition.Deletion = &topicstate.Deletion{Manual: manual[name], Copy: contentOf(copies, transition.Target)}
 		next[name] = transition
 		uncopied[name] = uncopiedEnds(workers.Of(name))
 	}
@@ -77,7 +77,7 @@ func (d *deletions) record(ctx context.Context, manual map[string]bool) (deleted
 		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(next)) {
-		d.announce(name, uncopied[name])
+		d.announce(name, workers.Of(name))
 		deleted = append(deleted, name)
 	}
 	return deleted, nil
@@ -106,7 +106,7 @@ func uncopiedEnds(partitions status.Partitions) (found []offsets.Gap) {
 	return found
 }
 
-func copyOf(cluster *logscan.Snapshot, topic string) topicstate.Copy {
+func contentOf(cluster *logscan.Snapshot, topic string) topicstate.Copy {
 	described := topicstate.Copy{ID: cluster.Topics[topic].ID}
 	for _, p := range cluster.Partitions(topic) {
 		if cluster.Of(p).Err != nil {
@@ -136,21 +136,23 @@ func (d *deletions) store(ctx context.Context, next map[string]topicstate.Transi
 	return d.pair.own.store(ctx, next)
 }
 
-func (d *deletions) announce(name string, uncopied []offsets.Gap) {
+func (d *deletions) announce(name string, partitions status.Partitions) {
 	message := fmt.Sprintf("topic %s was deleted on %s; its copy stays on %s", name, d.route.Source, d.route.Target)
 	var lost int64
-	for _, gap := range uncopied {
+	for _, gap := range uncopiedEnds(partitions) {
 		lost += int64(gap.To - gap.From)
 	}
 	if lost > 0 {
 		message += ", and lacks at least the last " + human.Plural(lost, "offset")
+	} else if slices.ContainsFunc(partitions, func(p *status.Partition) bool { return p.SourceLastStable < 0 }) {
+		message += ", and may lack the last records, because no worker has read the end offsets"
 	}
 	d.events.Emit(events.Event{Type: events.TopicDeleted, Severity: events.Warning, Topic: name, Message: message})
 }
 
-// prepareReturn lets the deleted topics among some topics start like new ones, if the target has no earlier copy of them.
+// prepareRecreated lets the deleted topics among some topics start like new ones, if the target has no earlier copy of them.
 // Otherwise the workers append the new topic to its old copy, as route.on.recreated says.
-func (d *deletions) prepareReturn(ctx context.Context, names []string) error {
+func (d *deletions) prepareRecreated(ctx context.Context, names []string) error {
 	both := d.pair.directions()
 	topics := map[string]observe.Topic{}
 	for _, name := range names {
@@ -202,7 +204,7 @@ func (d *deletions) findUsedCopies(ctx context.Context) {
 
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(deleted)) {
-		if !source.Missing(route.Partition{Topic: name}) && deleted[name].Copy.ChangedTo(copyOf(source, name)) {
+		if !source.Missing(route.Partition{Topic: name}) && deleted[name].Copy.ChangedTo(contentOf(source, name)) {
 			names = append(names, name)
 		}
 	}

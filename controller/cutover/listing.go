@@ -15,7 +15,7 @@ import (
 )
 
 // uses returns what the processes must do with the two directions of a route. The own direction must be the forward one.
-// The result is unchanged, as in now, while the records cannot tell.
+// It returns now, the published value, while a direction has not read its topics.
 func (d directions) uses(now route.Uses) route.Uses {
 	if !d.own.mirroredKnown {
 		return now
@@ -43,7 +43,7 @@ func (d directions) uses(now route.Uses) route.Uses {
 	case forward:
 		return route.Uses{Reverse: route.Unlisted}
 	}
-	return now // the direction that had the last topics says what has become of them
+	return now // no direction has work, so the one that had the last topics stays listed and reports them
 }
 
 // hasWork reports whether the status of the route needs the own direction.

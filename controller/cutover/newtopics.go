@@ -17,10 +17,10 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// This file decides which direction mirrors a topic that has no record. Both directions run discovery, and each would
+// This file decides which direction mirrors a new or recreated topic. Both directions run discovery, and each would
 // otherwise copy the topics that the other one has created.
 
-// newTopic is what the clusters show about a selected topic that has no record, while other topics have moved to the
+// newTopic is what the clusters show about a new or recreated topic that the route selects, while other topics have moved to the
 // route's target.
 type newTopic struct {
 	// createdOnTarget is true if the target has got the topic after the move, and not as the copy of any route.
@@ -85,7 +85,7 @@ func (n *newTopics) beforeMove(ctx context.Context) error {
 	})
 }
 
-// describe returns the facts about topics without a record. The argument maps source topics to target topics.
+// describe returns the facts about new and recreated topics. The argument maps source topics to target topics.
 func (n *newTopics) describe(ctx context.Context, targets map[string]string) (map[string]newTopic, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.timeout)
 	defer cancel()
@@ -96,11 +96,13 @@ func (n *newTopics) describe(ctx context.Context, targets map[string]string) (ma
 
 	described := map[string]newTopic{}
 	candidates := map[string]observe.Topic{}
-	own := n.directions().own
+	both := n.directions()
+	deleted := both.deletedOn(topicstate.Source)
 	readByOthers := n.topology.Others().ReadFromTarget
 	for name, target := range targets {
 		described[name] = newTopic{}
-		if !earlier[target] && !readByOthers[target] && !own.knows(name) {
+		isNew := !earlier[target] && !readByOthers[target] && !both.own.knows(name)
+		if isNew || deleted[name] != nil {
 			candidates[name] = observe.Topic{Target: target}
 		}
 	}
@@ -120,8 +122,12 @@ func (n *newTopics) describe(ctx context.Context, targets map[string]string) (ma
 	}
 
 	for name, topic := range candidates {
+		isCopy := copies[topic.Target]
+		if deletion := deleted[name]; deletion != nil {
+			isCopy = !deletion.Copy.ChangedTo(contentOf(target, topic.Target))
+		}
 		described[name] = newTopic{
-			createdOnTarget: !target.Missing(route.Partition{Topic: topic.Target}) && !copies[topic.Target],
+			createdOnTarget: !target.Missing(route.Partition{Topic: topic.Target}) && !isCopy,
 			onSource:        !source.Missing(route.Partition{Topic: name}),
 			recordsOnSource: !source.Empty(name),
 			recordsOnTarget: !target.Empty(topic.Target),
@@ -139,7 +145,7 @@ func (n *newTopics) describeOne(ctx context.Context, name, target string) (newTo
 	return described[name], err
 }
 
-// ofSource returns those of the topics without a record that the forward direction mirrors. The argument maps source
+// ofSource returns those of the new and recreated topics that the forward direction mirrors. The argument maps source
 // topics to target topics.
 func (n *newTopics) ofSource(ctx context.Context, targets map[string]string) (names []string, err error) {
 	both := n.directions()
@@ -175,6 +181,9 @@ func (n *newTopics) ofTarget(ctx context.Context, onTarget []string) (sources ma
 	if err != nil {
 		return nil, err
 	}
+	// Only an operator adds the copy of a deleted topic; see deletions.findUsedCopies.
+	records := n.directions().own.Records
+	maps.DeleteFunc(sources, func(_, name string) bool { return records[name].Phase == topicstate.Deleted })
 	targets := map[string]string{}
 	for target, name := range sources {
 		targets[name] = target
@@ -215,7 +224,7 @@ func (n *newTopics) createdOnTarget(ctx context.Context) (map[string]observe.Top
 func (n *newTopics) conditions() (all []status.Condition) {
 	both := n.directions()
 	for _, name := range *cmp.Or(n.conflicts.Load(), &[]string{}) {
-		if !both.own.knows(name) {
+		if !both.own.knows(name) || both.stateOf(name).Phase == topicstate.Deleted {
 			all = append(all, status.TopicOnBothClusters.Of(status.ScopeTopic, name, ""))
 		}
 	}

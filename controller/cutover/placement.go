@@ -104,7 +104,7 @@ func placementOf(now *snapshot, lost map[string]observe.Topic, own route.Directi
 			if !running.Active(name) {
 				continue
 			}
-			// An undo deletes the promotion before it assigns the topic, so only its plan may have the topic.
+			// An undo ends the promotion before it assigns the topic, so only its plan may have the topic.
 			placed := cmp.Or(topics[name], PlacedTopic{Topic: name, TargetTopic: topic.Target, Stage: StagePromoted})
 			placed.Running = refOf(running)
 			topics[name] = placed

@@ -27,11 +27,11 @@ type selector struct {
 	// KeepsRetired is true if a request without patterns leaves the retired topics alone, as long as there are others.
 	KeepsRetired bool
 	// WithoutSource skips discovery. The procedure then also selects the topics whose promotion only the lineage records
-	// show, because it can record that promotion again from the checkpoints.
+	// show, because it can record that promotion again from the checkpoints, and the deleted topics that a request names.
 	WithoutSource bool
 	// ReplacesAny is true if the request replaces a waiting plan of any kind, and not only of its own kind.
 	ReplacesAny bool
-	// EndsPromotion is true if the procedure deletes the promotions, which otherwise lead a repetition to the plan.
+	// EndsPromotion is true if the topics have no promotion afterwards, which would lead a repetition to the plan.
 	EndsPromotion bool
 	// SkipsDiscovery is true if new topics do not matter, and the source may be switched off.
 	SkipsDiscovery bool
@@ -188,7 +188,8 @@ func (s *topicSelector) matchTopics(ctx context.Context, patterns []string, by s
 			return nil, err
 		}
 		maps.Copy(all, mirrored)
-		mirrored = all
+		mirrored = s.deletedAmong(ctx, selection.Literals(patterns))
+		maps.Copy(mirrored, all)
 	}
 
 	both := s.pair.directions()
@@ -216,6 +217,21 @@ func (s *topicSelector) matchTopics(ctx context.Context, patterns []string, by s
 		}
 	}
 	return chosen, nil
+}
+
+// deletedAmong returns those of some topics that the source has deleted, and whose copy exists. A failover that names such a
+// topic lets its applications continue on the copy.
+func (s *topicSelector) deletedAmong(ctx context.Context, names []string) map[string]observe.Topic {
+	records := s.own.snapshot().Records
+	deleted := map[string]observe.Topic{}
+	for _, name := range names {
+		if record := records[name]; record.Is(topicstate.Source, topicstate.Deleted) {
+			partitions := s.observer.Target(ctx, record.Target).Partitions(record.Target)
+			deleted[name] = observe.Topic{Target: record.Target, Partitions: int32(len(partitions))}
+		}
+	}
+	maps.DeleteFunc(deleted, func(_ string, topic observe.Topic) bool { return topic.Partitions == 0 })
+	return deleted
 }
 
 // reportCopyOnly names the copy-only topics that the request leaves alone. It refuses a request with a pattern that

@@ -23,8 +23,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// undo ends a promotion and resumes mirroring, if no application has written to the target. It changes nothing on the
-// source. It does not move the clients of gateways, so draft.selectGateways refuses it while gateways forward to the target.
+// undo ends a promotion and resumes mirroring. If applications have written to the target, it needs the variant
+// undoAndDiscard. It changes nothing on the source. It does not move the clients of gateways, so draft.selectGateways
+// refuses it while gateways forward to the target.
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe.
 func (s *steps) undo() *procedure {
@@ -46,7 +47,7 @@ func (s *steps) undo() *procedure {
 				},
 				Do: s.resumer.seedOwn,
 			},
-			// Deletes the promotions, and then assigns the topics. The next leader takes the partitions from the plan's
+			// Ends the promotions, and then assigns the topics. The next leader takes the partitions from the plan's
 			// report, so it does not need the promotions. It changes no checkpoint.
 			{
 				Name:              "start",

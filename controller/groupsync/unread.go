@@ -109,7 +109,10 @@ func (r *round) addUncommitted(remembered *memory) {
 	}
 
 	for _, topic := range remembered.assigned {
-		if _, seen := templates[topic]; !seen && remembered.commits != nil && r.partitionCount(topic) > 0 && r.source.err == nil {
+		// Kafka deletes the committed offsets with a topic. The group keeps its offsets in the copy, to which it can fail over.
+		deleted := r.source.topicsErr == nil && len(r.source.topics[topic].Logs) == 0
+		uncommitted := remembered.commits != nil && r.source.err == nil && !deleted
+		if _, seen := templates[topic]; !seen && uncommitted && r.partitionCount(topic) > 0 {
 			templates[topic] = r.partition(route.Partition{Topic: topic}).template
 		}
 	}

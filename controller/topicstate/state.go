@@ -12,6 +12,7 @@ import (
 //	                    |  +-|--Failback, Undo---+-----------------+  |
 //	                    |    +------------Retire----------------------+
 //	                    +--Delete--> deleted --Select--> mirrored
+//	                                    +------Promote--> promoted
 
 // Phase says whether a topic has a standby.
 type Phase string
@@ -62,8 +63,8 @@ type position struct {
 }
 
 // transitions lists what each event does. The opposite direction has the same table, with the sides exchanged. A topic
-// of the forward direction counts as mirrored while it has no record, so Promote and Delete apply to it. A plan
-// can have selected a topic just before its deletion, so Promote also applies to a deleted topic.
+// of the forward direction counts as mirrored while it has no record, so Promote and Delete apply to it. Promote
+// also applies to a deleted topic, whose applications can fail over to the copy.
 var transitions = map[Event]struct {
 	from []position
 	to   position
