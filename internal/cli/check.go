@@ -57,7 +57,7 @@ func (c *checkCommand) run(ctx context.Context) error {
 	}
 
 	c.routes.noteScope(ctx, c.stderr, &s, c.flags.config)
-	report, err := c.checkAll(ctx, routes)
+	report, err := c.checkAll(ctx, &s, routes)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ const maxConcurrentChecks = 8
 
 // checkAll returns the findings of all routes, in the order of the routes. Each route has its own timeout, so that an
 // unreachable cluster does not use up the time of the other routes.
-func (c *checkCommand) checkAll(ctx context.Context, routes []*config.Route) (*check.Report, error) {
+func (c *checkCommand) checkAll(ctx context.Context, file *config.File, routes []*config.Route) (*check.Report, error) {
 	reports := make([]*check.Report, len(routes))
 	running := c.runningRoutes(ctx)
 	var checks errgroup.Group
@@ -128,6 +128,7 @@ func (c *checkCommand) checkAll(ctx context.Context, routes []*config.Route) (*c
 				Route:           f,
 				TransactionWait: min(3*time.Second, c.timeout/20),
 				Running:         running[routeName(f)],
+				InFile:          file.HasRoute,
 			})
 			return err
 		})

@@ -77,7 +77,12 @@ func (f formerRoute) continuedBy(s Successor, own Route) bool {
 			topics = append(topics, name)
 		}
 	}
-	samePatterns := s.Include != "" && s.Include == f.include
+	return s.Covers(f.include, topics)
+}
+
+// Covers reports whether the route has the include patterns of a former route, or selects all of the given topics of it.
+func (s Successor) Covers(include string, topics []string) bool {
+	samePatterns := s.Include != "" && s.Include == include
 	selectsAll := len(topics) > 0 && !slices.ContainsFunc(topics, func(name string) bool { return !s.Selects(name) })
 	return samePatterns || selectsAll
 }

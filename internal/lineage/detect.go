@@ -27,36 +27,47 @@ type LoopError struct {
 	Unconfirmed bool
 }
 
-// Error names all routes of the loop.
-func (e *LoopError) Error() string {
+// Error names all routes of the loop, and the remedy.
+func (e *LoopError) Error() string { return e.Reason() + "; " + e.Remedy() }
+
+// Reason is the first part of Error. It names all routes of the loop.
+func (e *LoopError) Reason() string {
+	reason, _ := e.describeLoop()
+	return reason
+}
+
+// Remedy is the second part of Error.
+func (e *LoopError) Remedy() string {
+	_, remedy := e.describeLoop()
 	if !e.Unconfirmed {
-		return e.describeLoop()
+		return remedy
 	}
-	return e.describeLoop() + "; no topic ID confirms the loop, so the cause may instead be two clusters that share " +
+	return remedy + "; no topic ID confirms the loop, so the cause may instead be two clusters that share " +
 		"the cluster ID " + e.Target.Cluster + ", as those from Kafka's container image do; in that case, give the " +
 		"target topic a name that the other routes do not select (route.topics.rules), " +
 		"or create the target with its own cluster ID"
 }
 
-func (e *LoopError) describeLoop() string {
+func (e *LoopError) describeLoop() (reason, remedy string) {
 	routes := make([]string, len(e.Loop))
 	for i := range e.Loop {
 		routes[len(routes)-1-i] = e.Loop[i].Route
 	}
 	origin := e.Loop[len(e.Loop)-1]
+	path := e.describePath(origin, routes)
 	if origin.From() == e.Target && len(e.Loop) == 1 && origin.Drop != e.Drop {
-		return e.describePath(origin, routes) + " would copy it back; set loops: drop on both routes, or on neither"
+		return path + " would copy it back", "set loops: drop on both routes, or on neither"
 	}
+
+	reason = path + " would copy the topic back to that cluster"
 	if origin.From() == e.Target && e.Drop {
-		return e.describePath(origin, routes) + " would copy the topic back to that cluster; " +
+		return reason,
 			"loops: drop allows only pairs of opposite routes, so connect the clusters in a chain or a star instead of a ring"
 	}
 	if origin.From() == e.Target {
-		return fmt.Sprintf("%s would copy the topic back to that cluster; exclude the topic from one of the routes",
-			e.describePath(origin, routes))
+		return reason, "exclude the topic from one of the routes"
 	}
-	return fmt.Sprintf("%s would copy the topic back to that cluster as topic %s; "+
-		"that new topic would be copied again, so exclude it", e.describePath(origin, routes), e.Target.Topic)
+	return reason + " as topic " + e.Target.Topic, "that new topic would be copied again, so exclude it"
 }
 
 // describePath returns the common beginning of all LoopError messages.

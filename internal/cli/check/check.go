@@ -24,6 +24,8 @@ type Config struct {
 	TransactionWait time.Duration
 	// Running is nil unless a mirror runs the route.
 	Running *Running
+	// InFile reports whether the configuration file has a route. It is nil if the file has only Route.
+	InFile func(name string) bool
 }
 
 // checker holds the inputs and the report of one run.
@@ -35,7 +37,10 @@ type checker struct {
 	filter          config.Filter
 	transactionWait time.Duration
 	running         *Running
+	inFile          func(name string) bool
 	limits          []status.Condition // of the readiness
+	// moved is like Running.Moved, but is also set if only the lineage records show a move.
+	moved bool
 	// selectedTopics maps the selected source topics to their target topics. It is nil if the source's topics were not
 	// listed.
 	selectedTopics map[string]string
@@ -46,7 +51,8 @@ type checker struct {
 // Run runs all checks, but skips the checks of a cluster that is unreachable. If ctx interrupts a request, that is
 // listed in the report. An error means that the configuration is invalid.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	checks := &checker{file: cfg.Route, transactionWait: cfg.TransactionWait, running: cfg.Running}
+	checks := &checker{file: cfg.Route, transactionWait: cfg.TransactionWait, running: cfg.Running, inFile: cfg.InFile}
+	checks.moved = cfg.Running != nil && cfg.Running.Moved
 	r := cfg.Route
 	var err error
 	if checks.handler, err = handler.New(r.Topics.Config, r.Source.Name, r.Target.Name); err != nil {

@@ -36,7 +36,7 @@ type Running struct {
 // compareClusters runs the rules that need no stored state, for the topics that will have a standby.
 func (p *checker) compareClusters(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(pair *topicPair) bool { return p.copyOnly(pair) != "" })
-	if len(pairs) == 0 || p.running != nil && p.running.Moved {
+	if len(pairs) == 0 || p.moved {
 		return
 	}
 	observed := &observe.Observation{

@@ -57,7 +57,7 @@ func (p *checker) checkSchemas(ctx context.Context) {
 // compareRegistries reads both registries, and reports the conditions that schema sync would have.
 func (p *checker) compareRegistries(ctx context.Context) {
 	notCompared := func(reason string) { p.add(result{OK, schemasKey, "not compared", reason, ""}) }
-	if p.running != nil && p.running.Moved { // the target's registry may be the active one, and then is not in IMPORT mode
+	if p.moved { // the target's registry may be the active one, and then is not in IMPORT mode
 		notCompared("a cutover has moved topics, so only the running mirror compares the registries")
 		return
 	}

@@ -43,8 +43,7 @@ type startCheck struct {
 // checkStart checks the start positions `target` and `group:NAME`.
 func (p *checker) checkStart(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	group, atGroup := route.StartGroup(p.file.Start)
-	moved := p.running != nil && p.running.Moved
-	if moved || !atGroup && p.file.Start != connector.StartTarget {
+	if p.moved || !atGroup && p.file.Start != connector.StartTarget {
 		return
 	}
 	topics, err := p.newTopics(ctx, target, pairs)

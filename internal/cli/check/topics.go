@@ -55,7 +55,9 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 		})
 		return
 	}
-	if p.describePairs(ctx, source, target, pairs) {
+
+	pairs = p.withoutMirroredBack(ctx, source, target, pairs)
+	if len(pairs) > 0 && p.describePairs(ctx, source, target, pairs) {
 		groupByTarget(pairs)
 		p.showRules(pairs)
 		p.checkChangedNames(ctx, source, target, pairs)
@@ -170,8 +172,8 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 			Severity: Error,
 			Key:      "route.loops",
 			Value:    p.file.Loops,
-			Reason:   looping[topic].Error(),
-			Fix:      "exclude the topic from one of the routes, or rename the target topic",
+			Reason:   looping[topic].Reason(),
+			Fix:      looping[topic].Remedy(),
 		}, topic)
 	}
 }
