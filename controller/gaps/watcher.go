@@ -158,6 +158,35 @@ func (w *Watcher) standbyWritten(state *topicstate.Table, name string) bool {
 		hasForeign(w.table.Known()[name], state.Returned[name])
 }
 
+// sourceWritten reports whether the source has records from after a promotion that are not accepted. record may be nil.
+func sourceWritten(record *topicstate.Promotion, known []offsets.Gap) bool {
+	return record != nil && record.Written() > 0 && HasStranded(known)
+}
+
+// topicsToUndo returns the promoted topics of the latest cutover whose source was written. An undo of only the written
+// topics would leave the other topics of a drill unmirrored. An undo of the whole route would include earlier waves.
+func topicsToUndo(promoted map[string]*topicstate.Promotion, known map[string][]offsets.Gap) (topics []string) {
+	var latest *topicstate.Promotion
+	for name, record := range promoted {
+		if !sourceWritten(record, known[name]) {
+			continue
+		}
+		if latest == nil || record.At.After(latest.At) {
+			latest = record
+		}
+	}
+	if latest == nil {
+		return nil
+	}
+
+	for name, record := range promoted {
+		if record.Plan == latest.Plan && !record.Settled() {
+			topics = append(topics, name)
+		}
+	}
+	return topics
+}
+
 // own returns the gaps for which this direction is responsible. A failback hands those of a topic to the opposite one.
 func (w *Watcher) own(state *topicstate.Table) map[string][]offsets.Gap {
 	known := maps.Clone(w.table.Known())
@@ -169,6 +198,7 @@ func (w *Watcher) own(state *topicstate.Table) map[string][]offsets.Gap {
 func (w *Watcher) Conditions(state *topicstate.Table) (all []status.Condition) {
 	known := w.own(state)
 	names := w.deps.Route
+	toUndo := topicsToUndo(state.Promoted, known)
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		first := len(all)
 		for _, gap := range known[name] {
@@ -177,9 +207,11 @@ func (w *Watcher) Conditions(state *topicstate.Table) (all []status.Condition) {
 				all = append(all, CodeOf(&gap).Of(status.ScopeTopic, name, message).From(gap.At))
 			}
 		}
-		if record := state.Promoted[name]; record != nil && record.Written() > 0 && HasStranded(known[name]) {
+		if record := state.Promoted[name]; sourceWritten(record, known[name]) {
 			message := fmt.Sprintf("topic %s has %d more offsets", name, record.Written())
-			all = append(all, status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, message))
+			written := status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, message)
+			written.RemedyTopics = toUndo
+			all = append(all, written)
 		} else if w.standbyWritten(state, name) {
 			message := fmt.Sprintf("producers have written to topic %s on the standby %s", w.deps.TargetName(name), names.Target)
 			all = append(all, status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, message))

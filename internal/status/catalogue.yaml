@@ -252,8 +252,8 @@
     then keeps the records of the new cluster. If the applications have stayed, as in a drill, and the topics are not failed
     back, run `causeway cutovers undo --topics TOPIC --route ROUTE`, which keeps the records of the old source.
   details: >-
-    Revoke the producers' Write ACL on the old source. After a failback or an undo, the condition applies to the
-    standby.
+    Revoke the producers' Write ACL on the old source. In the status, the undo names all topics of the cutover, also
+    those without new records. After a failback or an undo, the condition applies to the standby.
   state: promoted
   records: true
   failover: not ready
@@ -305,8 +305,10 @@
   summary: one cluster has or had records that the other lacks
   remedy: >-
     Run `causeway gaps accept --route ROUTE`. Before that, `causeway gaps list` shows the records, and
-    `causeway gaps export FILE --route ROUTE` can save those that still exist. If other routes or producers write to the
-    target topic on purpose, also declare it `shared` in `route.topics`.
+    `causeway gaps export FILE --route ROUTE` can save those that still exist. Accepted `surplus` records, such as those
+    of a deleted topic, stay on the standby, and clients that move there can read them. To delete them instead, run
+    `causeway topics rebuild TOPIC --export-stranded FILE --route ROUTE`. If other routes or producers write to the
+    target topic on purpose, accept the gaps, and declare the topic `shared` in `route.topics`.
   details: >-
     Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
   failover: not ready

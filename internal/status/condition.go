@@ -38,6 +38,8 @@ type Condition struct {
 	Count    int      `json:"count,omitempty"`
 	// Topics has the source topics that a condition of a group or a resource concerns. It is empty if they are unknown.
 	Topics []string `json:"-"`
+	// RemedyTopics has the topics that the commands of the remedy name, if those are not the topics of the condition.
+	RemedyTopics []string `json:"-"`
 	// Workers names the processes to which a condition of the route is limited. One of them may be the leader.
 	Workers []string `json:"workers,omitempty"`
 	// Since is when the condition began. A [Tracker] sets it if the component does not know it.
@@ -145,6 +147,9 @@ func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Cond
 		c.Summary = c.summary(now)
 		scope := commands
 		scope.Topics = c.SourceTopics()
+		if len(c.RemedyTopics) > 0 {
+			scope.Topics = c.RemedyTopics
+		}
 		c.Remedy = c.FillSubject(scope.Complete(cmp.Or(c.Remedy, e.Remedy)))
 		c.Failover = e.Failover
 	}
@@ -178,6 +183,9 @@ func (c *Condition) add(other *Condition) {
 		} else if len(c.Subjects) < MaxSubjects {
 			c.Subjects = append(c.Subjects, subject)
 		}
+	}
+	if len(c.RemedyTopics) == 0 {
+		c.RemedyTopics = other.RemedyTopics
 	}
 	c.Workers = append(c.Workers, other.Workers...)
 	slices.Sort(c.Workers)
