@@ -30,6 +30,7 @@ type agreement struct {
 	cluster     coordination.Cluster
 	config      *atomic.Pointer[Discovery]
 	differences func() map[string][]string
+	afterReload bool // see Deps.StartedAfterReload
 	writer      *writer
 }
 
@@ -67,10 +68,14 @@ func (d *Discovery) outdated(s *coordination.State) []string {
 func (a *agreement) reportChange() {
 	cfg := a.config.Load()
 	published := publishedRoute(a.cluster.State())
+	severity := events.Warning
+	if a.afterReload { // a reload can restart the reverse direction, whose previous leader then had the old file
+		severity = events.Info
+	}
 	if keys := cfg.Fingerprints[route.AllTopics].Differences(published); published != nil && len(keys) > 0 {
 		a.events.EmitStored(events.Event{
 			Type:     events.ConfigChanged,
-			Severity: events.Warning,
+			Severity: severity,
 			Reason:   strings.Join(keys, ", "),
 			Message:  "the configuration of the new leader " + a.id + " differs from that of the previous leader",
 		})

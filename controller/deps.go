@@ -32,6 +32,8 @@ type Deps struct {
 	// Differences returns the config keys whose values differ from those of this process, by the ID of each other live
 	// process. It does no I/O, and may be nil.
 	Differences func() map[string][]string
+	// StartedAfterReload is true if the process had reloaded its configuration before it started this direction.
+	StartedAfterReload bool
 	// Owners may be nil if no other route can write to the target.
 	Owners *ownership.Table
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.

@@ -97,6 +97,7 @@ func (t *Term) buildAssignment(ctrl *Controller) {
 		cluster:     t.cluster,
 		config:      &ctrl.discovery,
 		differences: deps.Differences,
+		afterReload: deps.StartedAfterReload,
 		writer:      t.writer,
 	}
 	t.planner = &planner{

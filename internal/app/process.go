@@ -73,6 +73,7 @@ type Process struct {
 	resources      *worker.Resources // the memory and spill limits of the workers
 	pool           controller.Pool   // balances all routes over the same workers
 	keyBudget      *keys.Budget
+	hasReloaded    atomic.Bool // at least one reload was accepted
 	configReads    configReads
 
 	starting atomic.Pointer[string] // why the process has not finished starting; see awaitStartup

@@ -138,6 +138,7 @@ func (sv *supervisor) reload(next *config.File) error {
 
 	// The configuration has passed all checks, so nothing below can fail. The process comes first. Otherwise a controller
 	// could assign a new topic before it knows which workers have another file, and the partitions would wait there.
+	process.hasReloaded.Store(true)
 	sv.applyLocked(next)
 	for _, apply := range changes {
 		apply()

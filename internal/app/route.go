@@ -208,6 +208,8 @@ func (p *Process) buildController(hosted *Route) (*controlplane.Controller, erro
 		KeyBudget:   p.keyBudget,
 		ResetError:  p.program.ResetError,
 		Owners:      hosted.check.Owners,
+
+		StartedAfterReload: p.hasReloaded.Load(),
 	}
 	if hosted.Worker != nil { // a nil pointer in an interface would not compare equal to nil
 		deps.Worker = hosted.Worker

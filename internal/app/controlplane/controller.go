@@ -51,6 +51,8 @@ type Deps struct {
 	Backend monitor.Backend
 	// Differences is controller.Deps.Differences.
 	Differences func() map[string][]string
+	// StartedAfterReload is controller.Deps.StartedAfterReload.
+	StartedAfterReload bool
 	// State returns the latest snapshot of the route, also before a term has started. It is nil on ZooKeeper.
 	State func() *coordination.State
 
@@ -230,6 +232,8 @@ func (c *Controller) newController() (*controller.Controller, error) {
 		Owners:         deps.Owners,
 		Backup:         backup.Features{Definition: c.neighbors.Definition},
 		CheckAuthority: c.neighbors.CheckAuthority,
+
+		StartedAfterReload: deps.StartedAfterReload,
 	}
 
 	effects := cutoverEffects{store: deps.Store, cutovers: c.cutovers}
