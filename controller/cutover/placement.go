@@ -21,6 +21,12 @@ type Placement struct {
 	DiscoveryError string `json:"discovery_error,omitempty"`
 }
 
+// MayMirror reports whether the direction mirrors a topic, or may have one that it could not discover.
+func (p Placement) MayMirror() bool {
+	isMirrored := func(topic PlacedTopic) bool { return topic.Stage == StageMirrored }
+	return p.DiscoveryError != "" || slices.ContainsFunc(p.Topics, isMirrored)
+}
+
 // Stage is the position of a topic in the cutovers of one direction.
 type Stage string
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -26,6 +27,8 @@ func waitOperations() []operation {
 			pool:       poolCatchUps,
 			longPoll:   parseWaitTimeout,
 			handler:    respondsItself(parseWaitInput, newWaiter, waiter.wait),
+
+			includesUnlisted: true,
 		},
 	}
 }
@@ -70,6 +73,15 @@ func parseWaitTimeout(p *parser) time.Duration { return p.waitTime("timeout", de
 
 // waitInBothDirections is a directionRule. The second direction gets the time that the first one has left over.
 func waitInBothDirections(pair directionPair) error {
+	both, err := needsBothDirections(pair)
+	if err != nil {
+		return err
+	}
+	if !both {
+		pair.serve(pair.first)
+		return nil
+	}
+
 	r := pair.ex.request
 	query := r.URL.Query()
 	if topic := query.Get("topic"); topic != "" {
@@ -95,6 +107,17 @@ func waitInBothDirections(pair directionPair) error {
 	}
 	respond(pair.ex.response, http.StatusOK, mergeWaitResponses(&results[0], &results[1]))
 	return nil
+}
+
+// needsBothDirections reports whether the second direction has topics to wait for. An unlisted forward direction first
+// looks for new topics, because the configured source can get the next wave at any time.
+func needsBothDirections(pair directionPair) (bool, error) {
+	if pair.second.Listed || pair.second.Direction == route.Reverse {
+		return pair.second.Listed, nil
+	}
+	var placement cutover.Placement
+	_, err := pair.get(pair.second, placementPath+"?discover=true", &placement)
+	return placement.MayMirror(), err
 }
 
 // mergeWaitResponses combines the responses of two directions that have caught up.

@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -117,6 +118,9 @@ func (w *waitCommand) waitForRoutes(ctx context.Context, c *client.Client) (foun
 	if err != nil {
 		return found, err
 	}
+	if err = addNextWaves(ctx, c, &list); err != nil {
+		return found, err
+	}
 	found, _ = readEach(c, &list, func(c *client.Client) ([]caughtUp, error) { return w.waitForRoute(ctx, c) })
 	if found.err != nil {
 		return found, found.err
@@ -133,6 +137,32 @@ func (w *waitCommand) waitForRoutes(ctx context.Context, c *client.Client) (foun
 		topics = append(topics, found.items[i].item.topics...)
 	}
 	return found, w.patterns.requireMatches(topics)
+}
+
+// addNextWaves adds each unlisted forward direction that discovers a topic now. After all topics of a route have moved,
+// the list has only the reverse direction, which knows nothing of a new topic on the configured source.
+func addNextWaves(ctx context.Context, c *client.Client, list *api.RouteList) error {
+	for i := range slices.Backward(list.Routes) {
+		forward := route.ID{Name: list.Routes[i].Name}
+		if list.Has(forward) {
+			continue
+		}
+
+		placement, err := c.ForDirection(forward).Discover(ctx)
+		if err != nil && !client.IsNotFound(err) {
+			return fmt.Errorf("look for new topics of route %s: %w", forward.Name, err)
+		}
+		if !placement.MayMirror() {
+			continue
+		}
+
+		info, err := getDirection(ctx, c, forward)
+		if err != nil {
+			return err
+		}
+		list.Routes = slices.Insert(list.Routes, i, info)
+	}
+	return nil
 }
 
 // waitForRoute waits for the selected topics of the client's route. The error has the status 404 if the route has none.

@@ -247,6 +247,12 @@ func (c *Client) Placement(ctx context.Context) (p cutover.Placement, err error)
 	return p, err
 }
 
+// Discover is like Placement, but the leader first looks for new topics.
+func (c *Client) Discover(ctx context.Context) (p cutover.Placement, err error) {
+	err = c.Get(ctx, "/api/v1/placement", url.Values{"discover": {"true"}}, &p)
+	return p, err
+}
+
 // Gaps lists the known gaps.
 func (c *Client) Gaps(ctx context.Context) ([]gaps.Gap, error) {
 	return All[gaps.Gap](ctx, c, "/api/v1/gaps", nil)
