@@ -66,7 +66,7 @@ func gapConditions(current *leader, own *snapshot, assigned []string) []status.C
 		if record := own.Promoted[name]; record != nil {
 			return record.Phase == topicstate.Retired
 		}
-		return own.removed(name) && !slices.Contains(assigned, name)
+		return own.removed(name) && !slices.Contains(assigned, name) && !own.hasGapToAccept(name)
 	})
 }
 

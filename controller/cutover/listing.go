@@ -51,6 +51,9 @@ func (d directions) hasWork() bool {
 	if !d.own.mirrorsNothing() || len(d.own.copyOnly) > 0 || len(d.own.Unsettled()) > 0 {
 		return true
 	}
+	if slices.ContainsFunc(slices.Collect(maps.Keys(d.own.gaps)), d.own.hasGapToAccept) {
+		return true
+	}
 	for name, record := range d.own.Promoted {
 		if d.handingOver(name) || d.unfinished(name) || record.Rebuilding() && d.own.plans.Busy(name) {
 			return true

@@ -70,6 +70,16 @@ func (s *snapshot) removed(name string) bool {
 	return s.excluded(name) || s.mirroredKnown && !mirrored
 }
 
+// hasGapToAccept reports whether a failback has given the direction a topic with a gap that is not accepted. The status
+// reports that gap even if the new source lacks the topic, because the standby then has the only copy of those records.
+func (s *snapshot) hasGapToAccept(name string) bool {
+	record := s.Records[name]
+	if !record.Is(topicstate.Source, topicstate.Mirrored) || s.excluded(name) || s.permit(name, record.Target) != nil {
+		return false
+	}
+	return slices.ContainsFunc(s.gaps[name], func(gap offsets.Gap) bool { return gap.OnTarget && gap.Accepted.IsZero() })
+}
+
 // ended reports whether cutovers have left the direction without a standby topic. A new topic can change that.
 func (s *snapshot) ended() bool {
 	return s.mirrorsNothing() && (len(s.Promoted) > 0 || s.direction == route.Reverse)
