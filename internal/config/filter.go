@@ -50,6 +50,9 @@ func (r *Route) Filter() (Filter, error) {
 		stored:       r.restricted,
 		selectedOnly: len(include) > 0 && r.Server.ReadOnly,
 	}
+	if r.Topics.Reversed() { // an excluded topic has no copy, so its absence is no sign of a mistyped name
+		filter.lists.Exclude = nil
+	}
 	if r.Topics.Reversed() && r.UniformRenamePattern() != "{topic}" {
 		filter.lists = selection.Lists{}
 		filter.original = func(string) string { return "" }
