@@ -141,6 +141,7 @@ func actions() []action {
 		{"add", operator, 1, with(topics), func(w *world, a arguments) { w.addTopic(a.topic()) }},
 		{"reload", operator, 1, nil, func(w *world, _ arguments) { w.reload() }},
 		{"restart", operator, 2, nil, func(w *world, _ arguments) { w.restart() }},
+		{"rename-route", operator, 0, nil, func(w *world, _ arguments) { w.renameRoute() }},
 		{"backup", operator, 1, nil, func(w *world, _ arguments) { w.backUp() }},
 		{"restore", operator, 1, nil, func(w *world, _ arguments) { w.restore() }},
 		{"sync-group", operator, 1, with(topics, groups), func(w *world, a arguments) { w.syncGroup(a.values[1]) }},

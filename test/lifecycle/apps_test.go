@@ -302,6 +302,7 @@ func (w *world) create(t *topic, s *site) {
 
 	w.createAs(t, s, w.newDefinition(t, s))
 	if t == w.topics[2] {
+		w.followNewTopic()
 		t.note("created", s)
 		w.produce(t, s, 1)
 	}

@@ -115,7 +115,7 @@ func (w *world) viewerAttacks(s selection) (attacks []attack) {
 		{method: http.MethodGet, path: "events?since=999999999999999999&wait=5m&"},
 		{method: http.MethodGet, path: "events?", accept: "text/event-stream"},
 	} {
-		url := api + "/api/v1/" + one.path + "route=" + routeName
+		url := api + "/api/v1/" + one.path + "route=" + w.routeName
 		attacks = append(attacks, func(ctx context.Context) {
 			request, _ := http.NewRequestWithContext(ctx, one.method, url, strings.NewReader(one.body)) // the URL is valid
 			request.Header.Set("Accept", one.accept)

@@ -24,11 +24,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The name of the route, and its directions in the API.
+// The directions of the route in the API.
 const (
-	routeName = "default"
-	forward   = "forward"
-	backward  = "reverse"
+	forward  = "forward"
+	backward = "reverse"
 )
 
 func opposite(direction string) string {
@@ -295,7 +294,7 @@ func (w *world) causeway(args ...string) output {
 // get reads from the API, which takes far less CPU time than a command. It returns the HTTP status, or 0.
 func (w *world) get(result any, path, direction string) int {
 	client := http.Client{Timeout: 15 * time.Second, Transport: w.transportOf("operator")}
-	response, err := client.Get(w.api() + "/api/v1/" + path + "?direction=" + direction + "&route=" + routeName)
+	response, err := client.Get(w.api() + "/api/v1/" + path + "?direction=" + direction + "&route=" + w.routeName)
 	if err != nil {
 		return 0
 	}
@@ -322,7 +321,7 @@ func (w *world) sourceName(t *topic) string { return w.nameOn(t.source(), t) }
 // selectionFlags omits --route if the operator knows of only one direction.
 func (w *world) selectionFlags(s selection) (flags []string) {
 	if s.route != s.topic.route || slices.ContainsFunc(w.topics, func(t *topic) bool { return t.route != s.route || t.removed }) || !w.settled {
-		flags = []string{"--route", routeName}
+		flags = []string{"--route", w.routeName}
 	}
 	source := w.sites[slices.Index([]string{forward, backward}, s.route)]
 	if !s.whole {
@@ -362,7 +361,7 @@ func (r *cutoverResult) leaderless() bool { return strings.Contains(r.output, "(
 
 // topicArguments names the selected topics for a command that has no --topics.
 func (w *world) topicArguments(s selection) []string {
-	args := []string{"--route", routeName}
+	args := []string{"--route", w.routeName}
 	for _, t := range w.selected(s) {
 		if t == s.topic || t.replicated() {
 			args = append(args, w.sourceName(t))
@@ -426,7 +425,8 @@ func (w *world) waitForMirror(within time.Duration) (ok, failedOver bool) {
 }
 
 func (w *world) verify(t *topic) (equal bool, text string) {
-	args := []string{"verify", "--config", w.path("causeway.yaml"), "--route", routeName, "--topics", w.nameOn(w.sites[0], t), "--timeout", "5s"}
+	args := []string{"verify", "--config", w.path("causeway.yaml"), "--route", w.routeName, "--timeout", "5s"}
+	args = append(args, "--topics", w.nameOn(w.sites[0], t))
 	if w.startedLate(t) {
 		args = append(args, "--from", "mirror-start")
 	}
@@ -532,7 +532,7 @@ func (w *world) offsetClaims(t *topic) []offsetClaim {
 var pauseVerbs = map[bool]string{true: "pause", false: "resume"}
 
 func (w *world) setRoutePaused(paused bool) {
-	w.causeway("routes", pauseVerbs[paused], routeName)
+	w.causeway("routes", pauseVerbs[paused], w.routeName)
 	if !paused {
 		for _, p := range w.processes {
 			p.stateOpened = time.Now()
@@ -541,12 +541,12 @@ func (w *world) setRoutePaused(paused bool) {
 }
 
 func (w *world) setTopicPaused(t *topic, paused bool) {
-	w.causeway("topics", pauseVerbs[paused], w.sourceName(t), "--route", routeName)
+	w.causeway("topics", pauseVerbs[paused], w.sourceName(t), "--route", w.routeName)
 }
 
 func (w *world) selectTopic(t *topic, selected bool) bool {
 	command := map[bool][]string{true: {"topics", "add"}, false: {"topics", "remove", "--yes"}}[selected]
-	out := w.causeway(append(command, w.sourceName(t), "--route", routeName)...)
+	out := w.causeway(append(command, w.sourceName(t), "--route", w.routeName)...)
 	return out.ok || strings.Contains(out.text, "mirrored already")
 }
 
@@ -554,7 +554,7 @@ func (w *world) selectTopic(t *topic, selected bool) bool {
 func (w *world) giveUp(t *topic) {
 	if t.removed && !t.on[t.active].exists() {
 		t.stopped = false // the operator no longer repeats its rebuild
-		w.causeway("cutovers", "retire", "--yes", "--route", routeName, "--topics", w.nameOn(t.active.other, t))
+		w.causeway("cutovers", "retire", "--yes", "--route", w.routeName, "--topics", w.nameOn(t.active.other, t))
 	}
 }
 
@@ -568,11 +568,11 @@ func (w *world) restore() {
 }
 
 func (w *world) syncGroup(group string) {
-	w.causeway("groups", "sync", group, "--route", routeName)
+	w.causeway("groups", "sync", group, "--route", w.routeName)
 }
 
 func (w *world) resetTo(t *topic, r remedy) (ok, skipsLaterRecords bool) {
-	args := []string{"partitions", "reset", "--yes", "--route", routeName, "--topic", w.sourceName(t), "--to", r.position}
+	args := []string{"partitions", "reset", "--yes", "--route", w.routeName, "--topic", w.sourceName(t), "--to", r.position}
 	if r.partition != "" {
 		args = append(args, "--partition", r.partition)
 	}

@@ -29,6 +29,20 @@ func (s section) set(key string, value any) {
 	inner.set(rest, value)
 }
 
+// nameRoute replaces the section `route`, which has no name, by the sections `clusters` and `routes`.
+func (s section) nameRoute(name string) {
+	route := s["route"].(section)
+	for _, role := range []string{"source", "target"} {
+		settings := route[role].(section)
+		route[role] = settings["name"]
+		delete(settings, "name")
+		s.set("clusters."+route[role].(string), settings)
+	}
+	route["name"] = name
+	s["routes"] = []section{route}
+	delete(s, "route")
+}
+
 // configKey is a key that an option sets. Every scenario has the empty option.
 type configKey struct {
 	option, key string
@@ -77,7 +91,7 @@ func (w *world) configKeys(patterns []string) []configKey {
 		{"dead-letter", "route.dead_letter.topic", "dead-letters"},
 		{"same-offsets", "route.preserve_offsets", true},
 		{"recompress", "route.target_codecs", []string{"snappy"}},
-		{"progress-group", "route.progress_group", "progress"},
+		{"progress-group", "route.progress_group", "progress-" + w.routeName},
 
 		{"slow-commits", "worker.commit_interval", "10m"},
 		{"keep-batches", "worker.merge_batches", false},
@@ -97,6 +111,9 @@ func (w *world) writeConfig(patterns ...string) {
 		if one.option == "" || w.has(one.option) {
 			file.set(one.key, one.value)
 		}
+	}
+	if w.routeName != defaultRouteName {
+		file.nameRoute(w.routeName)
 	}
 
 	text, err := json.MarshalIndent(file, "", "  ") // JSON is valid YAML

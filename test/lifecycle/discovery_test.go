@@ -38,7 +38,6 @@ func (w *world) placeNewTopic(s *site) bool {
 	default:
 		future.place(s, forward, retired)
 		future.afterMove = true
-		w.followNewTopic()
 	}
 	return true
 }
@@ -85,19 +84,30 @@ func (w *world) selectWave() {
 	second.removed = false
 }
 
+// followFirstCopy marks the records of a later wave that were deleted before its copy has started. That copy starts at
+// the log start offset.
+func (w *world) followFirstCopy(t *topic) {
+	if !t.awaitsFirstCopy {
+		return
+	}
+	for _, r := range w.records {
+		if r.topic == t.name && r.purged && !r.copied {
+			r.beforeStart = true
+		}
+	}
+	t.awaitsFirstCopy = t.unselected || !t.copyHasStarted()
+}
+
 // withWaves lets a route start without t2 in some scenarios. The operator selects it at some point after the first cutover.
 // It has its own random numbers, so it does not change the other steps of a seed.
 func withWaves(s scenario, seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 11)), scenario: s}
-	first := slices.IndexFunc(s.steps, func(st step) bool { return slices.Contains([]string{"promote", "reverse", "failover"}, st[0]) })
+	first := s.firstMove()
 	if first < 0 || s.hasAny("gateway", "processor") || s.sharesTarget() || seed%3 != 1 || !g.chance(50) {
 		return s
 	}
 
-	at := first + 1 + g.IntN(len(s.steps)-first)
-	for at < len(s.steps) && slices.ContainsFunc(s.steps[max(0, at-2):at], step.postpones) {
-		at++
-	}
+	at := g.positionAfter(first)
 	g.options = append(slices.Clone(s.options), "waves")
 	g.steps = append(slices.Clone(s.steps[:at]), step{"select-wave"})
 	g.maybe(50, "settle")

@@ -82,10 +82,10 @@
 //
 //	short-retention own-settings; produce t1 active x3; settle; clean t1 standby; promote all careful; rebuild all careful
 //
-// Each scenario then gets further options and steps at random points (variation_test.go): renames, other partition counts,
-// an equal retention that the clusters apply at different times, DeleteRecords and late abort markers on the standby, and
-// compaction with tombstones. The step `expire` runs the log cleaner before and after delete.retention.ms. The mirror often
-// misses such steps, because it is stopped, paused or cut off.
+// Each scenario then gets further options and steps at random points (variation_test.go): renamed topics, other partition
+// counts, an equal retention that the clusters apply at different times, DeleteRecords and late abort markers on the standby,
+// and compaction with tombstones. The step `expire` runs the log cleaner before and after delete.retention.ms. The mirror
+// often misses such steps, because it is stopped, paused or cut off.
 //
 //	compacted expiring; produce t1 active x3; stop-mirror; delete-keys t1 x1; expire t1 active; heal; promote all careful
 //
@@ -104,6 +104,13 @@
 // The step `rebuild-copy` is `topics rebuild`, in whichever direction mirrors the topic. If a failback needs a rebuild, the
 // operator accepts that, or with the option `avoids-rebuilds` the risks of continuing. A failback must not rebuild a topic
 // whose history gives no reason for it. Violations count under property 10.
+//
+// With the option `waves`, the route starts without t2. The step `select-wave` adds that topic to the file, at some point
+// after the first cutover. The step `rename-route` gives the route another name and restarts the processes, unless a fault
+// or a cutover is in progress. Scenarios with gateways or a shared target topic have neither step. The steps `delete` and
+// `recreate` delete a topic on either cluster.
+//
+//	waves; reverse all careful; select-wave; rename-route; settle; promote t2 careful; delete t1 active
 //
 // In every tenth seed, several sources write to one target partition: two topics of the route, two deployments, or two
 // partitions with `modulo`. Such topics are copy-only, so the scenario has no cutover.
@@ -132,12 +139,14 @@
 //
 //   - route.isolation `read_uncommitted` and route.delivery `at-least-once`. They give up property 2, and the oracle finds a
 //     record by its only offset.
-//   - route.loops `drop`, `routes` and `runtime_routes`. The model has two clusters, and one of them is active for each topic.
+//   - route.loops `drop`, a second entry of `routes`, and `runtime_routes`. The model has one route and two clusters, and one
+//     of them is active for each topic.
 //   - route.on.refused. The embedded brokers reject a record only for its size. Its policies are those of route.on.oversized.
 //   - route.on.oversized `raise`. It changes a topic config, which the oracle cannot tell from a violation of property 10.
 //   - route.on.deleted, diverged, foreign_writer, recreated, target_lost and truncated. The faults are drawn, but only with
 //     the default policies. The oracle learns of intended losses and duplicates from the operator's `partitions reset`.
-//   - route.topics.exclude and route.sync.groups.exclude. The model has no topic or group that must stay behind.
+//   - route.topics.exclude, except for a later wave, and route.sync.groups.exclude. The model has no topic or group that
+//     must stay on its cluster.
 //   - route.topics.mapping_file. Its entries work like rules with a fixed name.
 //   - route.topics.rename with a suffix. The oracle finds the topics in messages and prefixed ACLs by the ends of their names.
 //   - route.topics.create `false`, except with `modulo`, and route.sync.configs.enabled `false`. The operator would have to
@@ -189,7 +198,8 @@
 //	repetition_test.go  the step `repeat`
 //	cli_test.go       all command lines, and all parsing of output
 //	model_test.go     what the clients know, and how they read the clusters
-//	discovery_test.go  the direction that must discover the topic t3
+//	discovery_test.go  the topics that the route gets later: the new topic t3, and t2 as a second wave
+//	rename_test.go    the step `rename-route`
 //	fence_test.go     the fence markers that a scenario removes
 //	oracle_test.go    the properties 1 to 6
 //	switch_test.go    the properties 7 to 9, for gateways_test.go and the running clients of clients_test.go

@@ -256,13 +256,17 @@ func (t *topic) followNewCopy() {
 		return
 	}
 	forgetPurged(t)
+	t.awaitsNewCopy = !t.copyHasStarted()
+}
 
+// copyHasStarted reports whether the mirror has created the topic on the standby, or has written to it.
+func (t *topic) copyHasStarted() bool {
 	standby := t.active.other
 	createdByMirror := t.definitions[standby] != nil && t.definitions[standby].configs == nil
 	hasCopy := slices.ContainsFunc(t.on[standby].partitions, func(p *partition) bool {
 		return slices.ContainsFunc(p.entries, func(e entry) bool { return !e.stray })
 	})
-	t.awaitsNewCopy = !createdByMirror && !hasCopy
+	return createdByMirror || hasCopy
 }
 
 func (w *world) compact(t *topic, s *site) {

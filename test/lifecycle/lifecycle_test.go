@@ -123,6 +123,7 @@ func generateAll(first, last uint64) (all []namedScenario) {
 		s = withRepetitions(s, seed)
 		s = withSchemas(s, seed)
 		s = withinAssumptions(s, seed)
+		s = withRenames(s, seed)
 		all = append(all, namedScenario{s, fmt.Sprint("seed-", seed)})
 	}
 	return all

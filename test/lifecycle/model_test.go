@@ -117,6 +117,7 @@ type topic struct {
 	raced           bool // an application may have written during a cutover command
 	undone          bool // an undo may have left a fence or an aborted transaction on the standby
 	copiedBack      bool // a rebuild has replaced the topic on the cluster a with a copy from b
+	awaitsFirstCopy bool // it is a later wave, and the mirror has not started to copy it
 	awaitsNewCopy   bool // the standby was replaced, and the mirror has not started to copy the topic again
 	transactional   bool
 	unsynced        map[*site]bool  // the clusters with an ACL that the mirror does not sync

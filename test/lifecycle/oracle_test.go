@@ -74,6 +74,7 @@ func (w *world) read(byApplication bool) {
 			w.checkDefinition(t, s)
 		}
 		t.followNewCopy()
+		w.followFirstCopy(t)
 	}
 	w.followListings()
 }

@@ -69,6 +69,13 @@ var needs = map[string]string{"grant": "acls", "revoke": "acls", "compact": "com
 
 func (s scenario) has(option string) bool { return slices.Contains(s.options, option) }
 
+// firstMove returns the index of the first promote or failover, or -1.
+func (s scenario) firstMove() int {
+	return slices.IndexFunc(s.steps, func(st step) bool {
+		return slices.Contains([]string{"promote", "reverse", "failover"}, st[0])
+	})
+}
+
 func (s scenario) String() string {
 	parts := []string{strings.Join(s.options, " ")}
 	for _, st := range s.steps {
@@ -434,6 +441,15 @@ func (g *generator) add(name string, args ...string) {
 		args = append(args, g.pick(choices))
 	}
 	g.steps = append(g.steps, append(step{name}, args...))
+}
+
+// positionAfter chooses where to insert a step after the one with an index. It keeps a postponed step with its cutover.
+func (g *generator) positionAfter(index int) int {
+	at := index + 1 + g.IntN(len(g.steps)-index)
+	for at < len(g.steps) && slices.ContainsFunc(g.steps[max(0, at-2):at], step.postpones) {
+		at++
+	}
+	return at
 }
 
 func (g *generator) maybe(percent int, name string, args ...string) {

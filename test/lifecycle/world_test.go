@@ -61,6 +61,7 @@ type world struct {
 
 	t            *testing.T
 	dir          string
+	routeName    string
 	start        time.Time
 	net          *simulation.Network
 	startCluster func(t *testing.T, n *simulation.Network, s *site, id string) cluster
@@ -95,6 +96,7 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 	testkit.KeepLog(t, "processes", w.logs.String) // if the test itself fails; a violation fails only the outer test
 	testkit.KeepLog(t, "steps", func() string { return strings.Join(w.trace, "\n") })
 	defer w.close()
+	w.routeName = defaultRouteName
 	w.until = until
 	w.exempted = map[exemptFlaw]bool{}
 	w.logs.tap = &w.tap
@@ -189,6 +191,7 @@ func (w *world) open() {
 	w.model = newModel(a)
 	w.topics[1].unselected = w.has("waves")
 	w.topics[1].removed = w.has("waves")
+	w.topics[1].awaitsFirstCopy = w.has("waves")
 	w.read(true)
 	for _, t := range w.topics[:2] {
 		w.create(t, a)
