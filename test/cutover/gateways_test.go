@@ -517,6 +517,10 @@ func TestGatewayGetsNoDirectiveWithoutTheStateOfAPromotion(t *testing.T) {
 					m = w.run().on(tc.route)
 				}
 				restart(w.topics)
+				if !tc.newState { // the state has moved to the new name
+					m.gateway("new").forwardsTo("b", 1)
+					return
+				}
 				for _, stored := range []*clientswitch.Version{{}, nil} {
 					testkit.Await(t, func() error {
 						_, err := m.ReportGateway(m.ctx(), &clientswitch.Report{ID: "new", Instance: "new", Applied: stored})

@@ -193,7 +193,8 @@ func TestRetirementOfOneTopicKeepsTheStandbyOfTheOthers(t *testing.T) {
 		w.a.Reconnect()
 		w.a.AwaitValues("three", w.b.Values("three"))
 		m.awaitStatus(status.StateMirroring, 0)
-		copied := len(w.a.Values("two")) // the workers may have continued until their direction had a leader again
+		m.awaitSuccess("wait") // it runs discovery, until which the workers may have continued
+		copied := len(w.a.Values("two"))
 		w.b.produce("two", 1)
 		holds(t, func() bool { return len(w.a.Values("one")) == 1 && len(w.a.Values("two")) == copied })
 		m.succeed("cutovers", "retire", "--yes")
