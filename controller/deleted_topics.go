@@ -66,7 +66,9 @@ func (d *Discoverer) dropDeleted(ctx context.Context, cfg *Discovery, listed map
 	})
 }
 
-func (d *Discoverer) followsDeletions(cfg *Discovery) bool { return cfg.DropDeleted && d.checkpoints != nil }
+func (d *Discoverer) followsDeletions(cfg *Discovery) bool {
+	return cfg.DropDeleted && d.checkpoints != nil
+}
 
 func namesOf(topics map[string]coordination.Topic) map[string]bool {
 	names := make(map[string]bool, len(topics))

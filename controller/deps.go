@@ -66,15 +66,30 @@ type Records interface {
 // noRecords implements Records for a route without cutovers.
 type noRecords struct{}
 
-func (noRecords) Activity(context.Context) (route.Activity, error)               { return route.Activity{}, nil }
+// Activity implements Records.
+func (noRecords) Activity(context.Context) (route.Activity, error) { return route.Activity{}, nil }
+
+// Discovered implements Records.
 func (noRecords) Discovered(_ context.Context, found []string) ([]string, error) { return found, nil }
-func (noRecords) Adding(context.Context, string) error                           { return nil }
-func (noRecords) Added(context.Context)                                          {}
-func (noRecords) Delete(context.Context, map[string]bool) ([]string, error)      { return nil, nil }
+
+// Adding implements Records.
+func (noRecords) Adding(context.Context, string) error { return nil }
+
+// Added implements Records.
+func (noRecords) Added(context.Context) {}
+
+// Delete implements Records.
+func (noRecords) Delete(context.Context, map[string]bool) ([]string, error) { return nil, nil }
+
+// Deleted implements Records.
 func (noRecords) Deleted(context.Context) (none map[string]route.DeletedTopic, _ error) {
 	return none, nil
 }
-func (noRecords) Resuming() map[string]bool           { return nil }
+
+// Resuming implements Records.
+func (noRecords) Resuming() map[string]bool { return nil }
+
+// RetiredByOpposite implements Records.
 func (noRecords) RetiredByOpposite([]string) []string { return nil }
 
 // Checkpoints reads the stored checkpoints, and reads and writes the route's metadata in the same store. offsets.Store

@@ -414,14 +414,14 @@ func (d *localDirection) findCopies(
 	// The logs are listed after the checkpoints, so that a running worker does not look like a truncation.
 	stored, _ := boundary.LoadEach(ctx, d.state, slices.Collect(maps.Keys(parts)))
 	active := d.observer.Source(ctx, rebuild.ActiveNames(rebuild.Names())...)
-	standby := logscan.Describe(ctx, target.Client, rebuild.StandbyNames(rebuild.Names()), d.readTimeout)
+	copies := logscan.Describe(ctx, target.Client, rebuild.StandbyNames(rebuild.Names()), d.readTimeout)
 	intact, unread := d.source.IntactUntil(ctx, stored) // the worker of a paused partition notices no divergence
 	for p, checkpoint := range stored {
 		to := parts[p]
-		if err = cmp.Or(failed[p], unread[p], active.Err, active.Offline(p), standby.Err, standby.Offline(to)); err != nil {
+		if err = cmp.Or(failed[p], unread[p], active.Err, active.Offline(p), copies.Err, copies.Offline(to)); err != nil {
 			return nil, fmt.Errorf("find the copies of partition %s: %w", p, err)
 		}
-		fit := checkpoint.Fit(active.StateOf(p), standby.StateOf(to))
+		fit := checkpoint.Fit(active.StateOf(p), copies.StateOf(to))
 		// After a loss on the standby, the offset map still has the lost offsets, and any record can be stored there now.
 		// LostOffsets does not show where the loss starts, because an application may have written before the worker.
 		// Without a producer ID, nothing identifies the copies.

@@ -287,14 +287,6 @@ func match(patterns, names []string) ([]string, error) {
 	return match(nil, selected)
 }
 
-// matchesAny reports whether one of the patterns selects a name.
-func matchesAny(patterns []string, name string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		_, err := match([]string{pattern}, []string{name})
-		return err == nil
-	})
-}
-
 // NoMatchError returns the *route.InvalidError for a pattern of a request that selects no topic.
 func NoMatchError(pattern string) error {
 	return &route.InvalidError{Key: "topics", Value: pattern, Reason: "matches no mirrored or promoted topic of this route"}

@@ -37,7 +37,7 @@ type steps struct {
 }
 
 // outlines describes the procedures: their selectors, the names of their steps, and their texts. Its steps cannot run.
-var outlines steps
+var outlines steps //nolint:gochecknoglobals // it never changes
 
 // newSteps gives each type its dependencies, and the components of a term of leadership.
 func newSteps(cfg Config, deps *Deps, l *leader) *steps {

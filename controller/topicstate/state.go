@@ -65,6 +65,8 @@ type position struct {
 // transitions lists what each event does. The opposite direction has the same table, with the sides exchanged. A topic
 // of the forward direction counts as mirrored while it has no record, so Promote and Delete apply to it. Promote
 // also applies to a deleted topic, whose applications can fail over to the copy.
+//
+//nolint:gochecknoglobals // Go has no map constants
 var transitions = map[Event]struct {
 	from []position
 	to   position

@@ -65,8 +65,8 @@ func TestNewest(t *testing.T) {
 		"failover back":             {own: state("mirrored target", 2), other: state("promoted source", 3), otherWins: true},
 		"second failover":           {own: state("promoted target", 5), other: state("mirrored source", 4)},
 		"retired standby":           {own: state("mirrored source", 2), other: state("retired source", 3), otherWins: true},
-		"retirement misses a move": {own: state("retired target", 3), other: state("promoted source", 3), otherWins: true},
-		"move before a retirement": {own: state("promoted target", 3), other: state("retired source", 3)},
+		"retirement misses a move":  {own: state("retired target", 3), other: state("promoted source", 3), otherWins: true},
+		"move before a retirement":  {own: state("promoted target", 3), other: state("retired source", 3)},
 		"failover after state loss": {own: state("promoted target", 1), other: state("mirrored source", 4)},
 	} {
 		want := row.own

@@ -41,7 +41,7 @@ func (e *routeEditor) Obstacles(
 	}
 
 	found := map[string]error{}
-	looping, loopErr := previewLoops(ctx, trial, source, target.ClusterID, targets, start)
+	looping, loopErr := trial.loops(ctx, source, target.ClusterID, targets, start)
 	for topic, loop := range looping {
 		found[topic] = status.ReplicationLoop.Halt(loop)
 	}
@@ -66,8 +66,9 @@ func (e *routeEditor) Obstacles(
 	return found, errors.Join(loopErr, ownerErr)
 }
 
-func previewLoops(
-	ctx context.Context, t *trial, source *wire.Metadata, targetID string, targets map[string]string, start lineage.Start,
+// loops returns the topics that a worker would refuse as a replication loop.
+func (t *trial) loops(
+	ctx context.Context, source *wire.Metadata, targetID string, targets map[string]string, start lineage.Start,
 ) (map[string]*lineage.LoopError, error) {
 	cfg := lineage.Config{
 		Route:     t.cfg.RouteName().String(),

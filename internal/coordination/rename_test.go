@@ -137,11 +137,13 @@ func TestRenameDoesNotBringBackRemovedTopics(t *testing.T) {
 			former.requireTopics(nil, []string{"logs"})
 		},
 		"the next election copies nothing": func(t *testing.T, store kv.Store, former, current namedLeader) {
+			t.Helper()
 			former.add("orders", "audit")
 			current.remove("audit")
 			leadAs(t, store, "new", all...).requireTopics([]string{"orders"}, []string{"audit", "logs"})
 		},
 		"the former name leads again with fewer topics": func(t *testing.T, store kv.Store, _, current namedLeader) {
+			t.Helper()
 			current.add("clicks")
 			again := leadAs(t, store, "old", all...)
 			again.requireTopics(nil, []string{"logs"})
@@ -150,6 +152,7 @@ func TestRenameDoesNotBringBackRemovedTopics(t *testing.T) {
 			leadAs(t, store, "new", all...).requireTopics([]string{"orders", "clicks"}, []string{"audit", "logs"})
 		},
 		"the route is renamed back and forth": func(t *testing.T, store kv.Store, former, current namedLeader) {
+			t.Helper()
 			former.add("audit")
 			current.remove("audit")
 			current.add("logs")
@@ -160,11 +163,13 @@ func TestRenameDoesNotBringBackRemovedTopics(t *testing.T) {
 			leadAs(t, store, "new", all...).requireTopics([]string{"audit", "logs"}, []string{"orders"})
 		},
 		"a move is interrupted before its last step": func(t *testing.T, store kv.Store, former, _ namedLeader) {
+			t.Helper()
 			former.add("orders", "audit")
 			leadAs(t, store, "new", all...).requireTopics([]string{"orders", "audit"}, []string{"logs"})
 			former.requireTopics(nil, []string{"logs"})
 		},
 		"the route gets a third name": func(t *testing.T, store kv.Store, _, current namedLeader) {
+			t.Helper()
 			current.add("logs")
 			leadAs(t, store, "latest", all...).requireTopics(all, nil)
 		},

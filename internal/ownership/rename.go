@@ -55,7 +55,7 @@ func changeAll(ctx context.Context, store Store, change func(topic string, o *ow
 		defer mu.Unlock()
 		var r record
 		if json.Unmarshal(old, &r) != nil {
-			return old, nil //nolint:nilerr // the topic halts with an error that names the record
+			return old, nil // the topic halts with an error that names the record
 		}
 		for i := range r {
 			change(path.Base(key), &r[i])

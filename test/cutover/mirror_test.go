@@ -17,10 +17,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/boundary"
-	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"

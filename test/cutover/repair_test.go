@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/status"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	plans "github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/boundary"
+	plans "github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/harness"

@@ -305,16 +305,6 @@ func (w *world) get(result any, path, direction string) int {
 	return response.StatusCode
 }
 
-// hasPromotion reports whether the direction of a topic has stored a promotion for it.
-func (w *world) hasPromotion(t *topic) (stored, known bool) {
-	var promotions struct{ Items []struct{ Topic string } }
-	code := w.get(&promotions, "promotions", t.route)
-	for _, one := range promotions.Items {
-		stored = stored || modelName(one.Topic) == t.name
-	}
-	return stored, code == http.StatusOK || code == http.StatusNotFound // a reverse direction without work is removed
-}
-
 // sourceName is the name by which the route of a topic knows it.
 func (w *world) sourceName(t *topic) string { return w.nameOn(t.source(), t) }
 
