@@ -67,7 +67,7 @@ func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 	}
 	require.Equal(t, 15, fresh)
 	for _, p := range parts(topic, 3) {
-		require.Equal(t, []events.Type{events.PartitionHalted, events.TopicRecreated, events.PartitionRecovered}, eventTypes(log, p))
+		require.Equal(t, []events.Type{events.TopicRecreated}, eventTypes(log, p), "a recreation halts no partition")
 		require.Equal(t, status.StateMirroring, stateOf(c, p).State)
 	}
 }

@@ -148,6 +148,15 @@ func TestDisasterRecoveryGuide(t *testing.T) {
 	s.step("repair")
 	s.Run(wait)
 	s.requireEqualTopics(t)
+
+	// In a drill, a test writes to dca1, while production continues on sjc1.
+	s.step("home")
+	s.Run(failOver...)
+	s.produce(t, s.dca1, 1)
+	s.produce(t, s.sjc1, 2)
+	s.step("drill")
+	require.Equal(t, 1, strings.Count(s.ReadFile("drill.jsonl"), "\n"))
+	s.requireEqualTopics(t)
 	require.Empty(t, s.Unused(), "commands that no test runs")
 }
 

@@ -51,12 +51,12 @@ func TestMigrateState(t *testing.T) {
 	startMirror := s.Block("start")[0]
 	mirror := s.start("mirror", startMirror)
 	s.api.AwaitCaughtUp(topic)
-	s.step("verify")
-	require.Empty(t, s.Unused(), "commands that no test runs")
 	require.EqualValues(t, 100, target.RecordCount(t, manual), "the topic is no longer paused")
 	requireRefusal("is the leader")
 	s.api.Await(http.MethodPost, "/api/v1/topics/"+manual+"/resume", "")
 	s.api.AwaitCaughtUp(manual)
+	s.step("verify")
+	require.Empty(t, s.Unused(), "commands that no test runs")
 	mirror.Stop()
 	requireRefusal("different state")
 
