@@ -52,6 +52,8 @@ type Plan struct {
 	Started  time.Time `json:"started,omitzero"`
 	Deadline time.Time `json:"deadline,omitzero"` // for the steps that change nothing
 	Finished time.Time `json:"finished,omitzero"`
+	// ClientsPausedSeconds is for how long the gateways have paused their clients. It is 0 if they have not.
+	ClientsPausedSeconds float64 `json:"clients_paused_seconds,omitempty"`
 
 	Topics    []string         `json:"topics"`    // the source topics, sorted
 	Remaining []string         `json:"remaining"` // the topics that have not finished all steps, sorted
@@ -104,6 +106,9 @@ func (p *Plan) Standby() string {
 type Report struct {
 	Partitions []Partition `json:"partitions,omitempty"` // sorted
 	Groups     []Group     `json:"groups,omitempty"`     // sorted
+	// RecoveryPoints has, for each source topic, a time before which every record is proven to be on the target, or in a
+	// known gap. It omits a topic for which no such time is known.
+	RecoveryPoints map[string]time.Time `json:"recovery_points,omitempty"`
 	// Changes lists the ACLs and topic configs that a promotion changes on the target.
 	Changes []Difference `json:"changes,omitempty"`
 	// Clients lists the clients of the gateways, and what the cutover means for each.
@@ -182,6 +187,9 @@ type Totals struct {
 	ExactGroups int `json:"exact_groups"`
 
 	groupsync.Effect // the total of all groups
+
+	// RecoveryPoint is the earliest of Report.RecoveryPoints. It is zero if that is unknown for a topic.
+	RecoveryPoint time.Time `json:"recovery_point,omitzero"`
 
 	// Missing is the sum of Partition.Missing, or -1 if that is unknown for any partition.
 	Missing int64 `json:"missing"`

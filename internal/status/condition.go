@@ -27,9 +27,14 @@ const (
 	ScopeResource   Scope = "resource"  // the subjects are other things, such as ACLs, users or quotas
 )
 
+// Type is one of a short, stable list of conditions. Alerts, route.readiness.ignore and the runbook use it.
+type Type string
+
 // Condition is a problem, or a fact that an operator should know. A component reports one condition for each subject,
 // and [Group] combines the conditions that have the same code.
 type Condition struct {
+	// Type is the stable name of the condition. Code is its reason, which is more detailed and is not an interface.
+	Type     Type     `json:"condition"`
 	Code     Code     `json:"code"`
 	Severity Severity `json:"severity"`
 	Scope    Scope    `json:"scope"`

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -13,10 +14,13 @@ type Totals struct {
 	LagRecords           int64         `json:"lag_records"`
 	LagSeconds           float64       `json:"lag_seconds"`            // the maximum
 	RecoveryPointSeconds float64       `json:"recovery_point_seconds"` // the maximum
-	HeldBackRecords      int64         `json:"held_back_records"`
-	RecordsPerSecond     float64       `json:"records_per_second"`
-	BytesPerSecond       float64       `json:"bytes_per_second"`
-	SpilledBytes         int64         `json:"spilled_bytes"`
+	// RecoveryPoint is a time before which every source record is proven to be on the target, or in a known gap. It is the
+	// earliest time of the partitions, and zero if it is unknown for one of them.
+	RecoveryPoint    time.Time `json:"recovery_point,omitzero"`
+	HeldBackRecords  int64     `json:"held_back_records"`
+	RecordsPerSecond float64   `json:"records_per_second"`
+	BytesPerSecond   float64   `json:"bytes_per_second"`
+	SpilledBytes     int64     `json:"spilled_bytes"`
 
 	Throttled string         `json:"throttled,omitempty"` // Partition.Throttled of one partition
 	Delivery  string         `json:"delivery,omitempty"`  // at-least-once if any partition has that mode
