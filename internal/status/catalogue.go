@@ -48,9 +48,9 @@ type Entry struct {
 	// Records is true if the target may lack records, whatever the offsets show. The subject is then not caught up.
 	Records bool `json:"records" yaml:"records"`
 	// Failover is the best readiness that a route with this condition can have. It is empty if the code has no effect.
-	Failover Readiness `json:"failover,omitempty" yaml:"failover"`
+	Failover Readiness `json:"failover,omitempty" yaml:"-"`
 	// OnPromote replaces the effect on a promote that follows from the other fields. It is usually empty.
-	OnPromote PromoteEffect `json:"-" yaml:"on_promote"`
+	OnPromote PromoteEffect `json:"-" yaml:"-"`
 	// Ignorable is true for an item of the inventory, which route.readiness.ignore may name.
 	Ignorable bool `json:"ignorable,omitempty" yaml:"ignorable"`
 	// OfTopics is true for an ignorable code whose subjects are topics or partitions.
@@ -169,6 +169,7 @@ var catalogue = sync.OnceValues(func() ([]Entry, map[Code]*Entry) {
 		entry.Remedy = general.Remedy
 		byCode[entry.Code] = entry
 	}
+	applyEffects(byCode)
 	return entries, byCode
 })
 

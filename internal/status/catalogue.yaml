@@ -27,7 +27,6 @@
     Typical causes are a cluster that is missing from `clusters`, and unreadable credentials or state.
   state: failed
   records: true
-  failover: not ready
   explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
     nothing_mirrored, clusters_not_compared]
 - code: route_not_allowed
@@ -40,7 +39,6 @@
     If the audit log does not show who added the route, find out who else can write to the state.
   state: failed
   records: true
-  failover: not ready
   explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
     nothing_mirrored, clusters_not_compared]
 - code: draining
@@ -50,8 +48,6 @@
     None. The other processes take over the partitions.
   state: draining
   records: true
-  failover: not ready
-  on_promote: warns
 
 # Outages.
 - code: target_unreachable
@@ -67,7 +63,6 @@
     processes or change the state topic. For a long outage, see [Spill](../guides/spill.md).
   state: degraded
   records: true
-  failover: not ready
   explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
     partition_not_started, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
     schemas_not_compared, nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared]
@@ -92,7 +87,6 @@
     a [proxy](../guides/security.md#proxies) has failed, the source and its applications are probably still running.
   state: degraded
   records: true
-  failover: ready with limits
   explains: [source_broker_unreachable, source_partition_offline, source_failing, discovery_failed, nothing_mirrored,
     group_sync_failed, sync_failed]
   in:
@@ -119,7 +113,6 @@
     `coordination.kafka.cluster`.
   state: degraded
   records: true
-  failover: not ready
   explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
     schemas_not_compared, nothing_mirrored, clusters_not_compared]
 - code: state_write_rejected
@@ -129,7 +122,6 @@
     If `max.message.bytes` of the state topic was lowered, set it to 1048588 with `kafka-configs.sh`. Otherwise undo the
     change that has made the value of the named key too large.
   state: degraded
-  failover: not ready
 - code: source_partition_offline
   severity: error
   summary: source partitions have no leader
@@ -138,7 +130,6 @@
     `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
   records: true
-  failover: not ready
   in:
     cutover:
       summary: partitions have no leader on {source}
@@ -158,7 +149,6 @@
     for the partition before it blocks late writes of the workers, records the cutover offsets and grants the write ACLs.
     The clients of gateways do not wait, because they move with all topics at once.
   state: degraded
-  failover: not ready
   in:
     cutover:
       summary: partitions are unavailable on {target}
@@ -176,8 +166,6 @@
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
     If the source cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
-  failover: not ready
-  on_promote: warns
 - code: target_broker_unreachable
   severity: error
   summary: a target broker is unreachable or does not respond
@@ -185,8 +173,6 @@
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
     Mirroring resumes by itself.
   state: degraded
-  failover: not ready
-  on_promote: warns
 - code: worker_suspended
   severity: error
   summary: a worker has lost its ZooKeeper session
@@ -198,14 +184,12 @@
     network of its host. Do not restart the workers; they resume by themselves.
   state: suspended
   records: true
-  failover: not ready
   explains: [partition_not_started]
 - code: duplicate_process
   severity: warning
   summary: two running processes have the same ID
   remedy: >-
     Restart one of the processes with another `--id`. The message names their hosts.
-  failover: not ready
 - code: no_leader
   severity: warning
   summary: no process leads the route
@@ -216,7 +200,6 @@
     [ACLs](../guides/run.md#prerequisites) on the state topic's cluster. With the ZooKeeper backend, check ZooKeeper.
   state: starting
   records: true
-  failover: not ready
   explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
     clusters_not_compared]
 - code: no_worker
@@ -230,7 +213,6 @@
     `/readyz` of a running worker shows what it is waiting for.
   state: unassigned
   records: true
-  failover: not ready
 - code: worker_unresponsive
   severity: error
   summary: a worker does not respond to the leader
@@ -239,7 +221,6 @@
     API token and the CA.
   state: degraded
   records: true
-  failover: not ready
   explains: [partition_unknown]
 
 # Cutovers that have happened.
@@ -256,8 +237,6 @@
     those without new records. After a failback or an undo, the condition applies to the standby.
   state: promoted
   records: true
-  failover: not ready
-  on_promote: warns
 - code: failed_over
   severity: warning
   summary: failed over, not replicated
@@ -266,7 +245,6 @@
     `causeway failback --route ROUTE` while that cluster is reachable. If the clients have not moved, run
     `causeway cutovers undo --route ROUTE`, which keeps the records of the source. If the move is final, run `causeway cutovers retire --route ROUTE`.
   state: promoted
-  failover: not ready
   explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
 - code: stranded_records
   severity: warning
@@ -276,7 +254,6 @@
   details: >-
     `causeway gaps list` shows their offsets.
   records: true
-  failover: not ready
   in:
     cutover:
       summary: "{source} has records that {target} lacks"
@@ -311,8 +288,6 @@
     target topic on purpose, accept the gaps, and declare the topic `shared` in `route.topics`.
   details: >-
     Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
-  failover: not ready
-  on_promote: warns # check.Gaps decides for each gap
   ignorable: true
   of_topics: true
   cases:
@@ -328,7 +303,6 @@
     A producer computes the partition from the key and the partition count. Consumers could read a new value before an old
     one, and a tombstone would not remove the old value. Adding partitions to the source topic also ends the condition,
     but moves the keys at once.
-  failover: ready with limits
   ignorable: true
   of_topics: true
   in:
@@ -342,7 +316,6 @@
   remedy: >-
     Correct the reported error. The comparison needs `DescribeConfigs` on the topics, and `Describe` on {target} for a
     topic with `retention.bytes`. If {target} cannot allow that, add `log_starts_not_compared` to `route.readiness.ignore`.
-  failover: ready with limits
   ignorable: true
   of_topics: true
 - code: keys_differ
@@ -354,7 +327,6 @@
   details: >-
     Typically the mirror has missed tombstones, so deleted keys would return after a cutover. `causeway verify` names one
     of the keys. A later comparison notices the keys that were written or deleted again on the source.
-  failover: not ready
   ignorable: true
   of_topics: true
   in:
@@ -370,7 +342,6 @@
     `keys_not_compared` to `route.readiness.ignore`.
   details: >-
     The leader reads the partition on both clusters, within a rate limit, as soon as the mirror has caught up.
-  failover: not ready
   ignorable: true
   of_topics: true
   in:
@@ -383,7 +354,6 @@
   remedy: >-
     When the old source is reachable, save these records with `causeway gaps export FILE --route ROUTE`.
   records: true
-  failover: not ready
 - code: rebuild_interrupted
   severity: warning
   summary: a rebuild has ended early, so topics are not mirrored
@@ -393,15 +363,12 @@
     `causeway cutovers describe ID` shows why it has ended. If it has not deleted the old copy,
     `causeway topics add TOPIC` continues that copy instead. `causeway topics remove TOPIC` removes the topic.
   records: true
-  failover: not ready
 - code: rebuild_incomplete
   severity: info
   summary: topics are being rebuilt, so their copy on {target} is incomplete
   remedy: >-
     Wait until the copy has caught up.
   records: true
-  failover: not ready
-  on_promote: warns
   in:
     failover:
       remedy: >-
@@ -419,7 +386,6 @@
     [Restricted targets](../guides/restricted-targets.md).
   state: halted
   records: true
-  failover: not ready
   errors: [TOPIC_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED]
 - code: record_too_large
   severity: error
@@ -432,7 +398,6 @@
     limits](../guides/troubleshooting.md#request-size-limits).
   state: halted
   records: true
-  failover: not ready
   errors: [MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, REQUEST_TOO_LARGE]
 - code: record_rejected
   severity: error
@@ -444,7 +409,6 @@
     topic. The [policy](../concepts/failure-policies.md#policies) is `route.on.refused`.
   state: halted
   records: true
-  failover: not ready
   errors: [INVALID_TIMESTAMP, INVALID_RECORD]
 - code: batch_corrupt
   severity: error
@@ -454,7 +418,6 @@
     `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE`.
   state: halted
   records: true
-  failover: not ready
   errors: [CORRUPT_BATCH, CORRUPT_MESSAGE, MEMORY_LIMIT]
 - code: source_truncated
   severity: error
@@ -463,7 +426,6 @@
     The records are lost. Continue with the command in the message.
   state: halted
   records: true
-  failover: not ready
   errors: [OFFSET_OUT_OF_RANGE]
 - code: source_diverged
   severity: error
@@ -475,7 +437,6 @@
     First compare the clusters with `causeway verify`.
   state: halted
   records: true
-  failover: not ready
   errors: [DIVERGING_EPOCH]
 - code: source_topic_recreated
   severity: error
@@ -485,7 +446,6 @@
     remove the topic from the route with `causeway topics remove TOPIC --route ROUTE`.
   state: halted
   records: true
-  failover: not ready
   errors: [TOPIC_RECREATED]
 - code: target_lost_records
   severity: error
@@ -500,7 +460,6 @@
     partition to its committed offset.
   state: halted
   records: true
-  failover: not ready
   errors: [TARGET_LOST, TARGET_CHANGED]
 - code: foreign_writer
   severity: error
@@ -512,7 +471,6 @@
     the target's audit log or ACLs, and revoke its Write ACL.
   state: halted
   records: true
-  failover: not ready
   errors: [FOREIGN_WRITER]
 - code: target_topic_unusable
   severity: error
@@ -524,7 +482,6 @@
     and the Alter ACL), or set `route.topics.partition_mismatch: modulo`.
   state: halted
   records: true
-  failover: not ready
   errors: [UNSUPPORTED_FOR_MESSAGE_FORMAT, UNSUPPORTED_COMPRESSION_TYPE, INVALID_TOPIC_EXCEPTION]
 - code: checkpoint_missing
   severity: error
@@ -541,7 +498,6 @@
     [replace MirrorMaker 1](../guides/migrate-from-mirrormaker1.md), use `--start group:NAME`.
   state: halted
   records: true
-  failover: not ready
 - code: checkpoint_unusable
   severity: error
   summary: halted, because the checkpoint cannot be used
@@ -550,7 +506,6 @@
     checkpoint.
   state: halted
   records: true
-  failover: not ready
   errors: [INVALID_PRODUCER_EPOCH, LAST_BATCH_MISSING]
 - code: same_cluster
   severity: error
@@ -562,7 +517,6 @@
     A cluster that was started from a copy of the source's disks counts as the source.
   state: halted
   records: true
-  failover: not ready
 - code: replication_loop
   severity: error
   summary: halted, because the topic would be mirrored in a loop
@@ -574,7 +528,6 @@
     before Kafka 2.8, or if its first and last cluster advertise the same address. The message then names that cause.
   state: halted
   records: true
-  failover: not ready
 - code: route_conflict
   severity: error
   summary: halted, because of a conflict with another route
@@ -582,7 +535,6 @@
     Change one of the routes as the message says.
   state: halted
   records: true
-  failover: not ready
   in:
     cutover:
       summary: topics were failed back, so they belong to the direction from {target} to {source}
@@ -599,7 +551,6 @@
     changed, or another client has written to the state.
   state: halted
   records: true
-  failover: not ready
   in:
     cutover:
       summary: the configuration no longer allows mirroring the topics
@@ -612,7 +563,6 @@
     Correct the setting that the message names.
   state: halted
   records: true
-  failover: not ready
 - code: partition_halted
   severity: error
   summary: halted, because of an error
@@ -620,7 +570,6 @@
     Fix the cause that the message names. `causeway partitions list --filter halted` shows each partition.
   state: halted
   records: true
-  failover: not ready
   in:
     cutover:
       summary: partitions are halted
@@ -633,7 +582,6 @@
     Give the leader the new file, and reload or restart it. To return to the old configuration, send SIGHUP to the leader
     with its old file.
   records: true
-  failover: not ready
 - code: fingerprint_mismatch
   severity: warning
   summary: partitions wait for a process to get the configuration of the route
@@ -641,7 +589,6 @@
     Give all processes the same file, and reload or restart them. The partitions then start by themselves.
   state: starting
   records: true
-  failover: not ready
 - code: awaiting_restore
   severity: warning
   summary: the route waits for a restore
@@ -651,7 +598,6 @@
     See [Back up and restore](../guides/backup.md#restore-a-backup).
   state: degraded
   records: true
-  failover: not ready
   explains: [topics_unknown, nothing_mirrored]
 - code: topic_missing
   severity: error
@@ -660,7 +606,6 @@
     Correct the cause that the message names. If the source does not list the topic, correct its name, create it, or grant
     Describe on it to the principal of the mirror.
   records: true
-  failover: not ready
   explains: [nothing_mirrored]
   in:
     failback:
@@ -674,7 +619,6 @@
     Fix the cause that the message names. New topics and partitions are not mirrored until then.
   state: degraded
   records: true
-  failover: not ready
   explains: [topics_unknown, nothing_mirrored]
 - code: target_may_lack_records
   severity: error
@@ -683,7 +627,6 @@
     The worker is checking the target, and halts the partition if the loss is confirmed.
   state: degraded
   records: true
-  failover: not ready
 - code: target_deleted_records
   severity: error
   summary: the target has deleted records that the source retains
@@ -695,7 +638,6 @@
     intended retention in `route.topics.rules`. Mirroring continues, and `causeway gaps list` shows the offsets.
     The condition also ends when the records expire on the source.
   records: true
-  failover: not ready
   in:
     failover:
       remedy: >-
@@ -707,7 +649,6 @@
     Repair the source cluster as the error in the message suggests. Mirroring resumes by itself.
   state: degraded
   records: true
-  failover: not ready
 - code: target_failing
   severity: warning
   summary: requests to the target fail
@@ -719,7 +660,6 @@
     are retried in order.
   state: degraded
   records: true
-  failover: not ready
 - code: transaction_stalled
   severity: warning
   summary: an open transaction holds back records
@@ -732,7 +672,6 @@
     hanging; `kafka-transactions.sh find-hanging` lists those.
   state: degraded
   records: true
-  failover: not ready
 - code: target_transaction_open
   severity: warning
   summary: an open transaction on the target hides mirrored records
@@ -743,7 +682,6 @@
     Consumers with `isolation.level=read_committed` would stop at the transaction after a cutover. Mirroring continues.
     A transaction hangs if the target has lost its marker, for example in an unclean leader election.
   records: true
-  failover: not ready
 - code: config_conflict
   severity: warning
   summary: a config of the target topic puts records at risk
@@ -754,7 +692,6 @@
     [another writer](../guides/topic-configs.md#shared-topics) does not start until you have run the command in the message.
   state: degraded
   records: true
-  failover: not ready
 - code: source_topic_deleted
   severity: info
   summary: the source topic was deleted
@@ -770,8 +707,6 @@
     Run `causeway routes resume ROUTE`. Records that the source deletes during the pause are never copied.
   state: paused
   records: true
-  failover: not ready
-  on_promote: warns
   explains: [partition_paused]
   in:
     promote:
@@ -783,7 +718,6 @@
     Run `causeway topics resume TOPIC --route ROUTE` or
     `causeway partitions resume --topic TOPIC --partition N --route ROUTE`.
   state: paused
-  failover: not ready
   in:
     promote:
       summary: paused partitions have records that are not mirrored
@@ -794,20 +728,17 @@
     Give all processes the same file, and reload or restart them.
   details: >-
     This is normal during a [rolling change](../guides/operations.md#change-the-configuration).
-  failover: ready with limits
 - code: patterns_differ
   severity: warning
   summary: another process may select topics that are not mirrored
   remedy: >-
     Give all processes the same patterns, and reload or restart them. Only the patterns of the leader select topics.
   records: true
-  failover: not ready
 - code: topic_pattern_suspicious
   severity: warning
   summary: a topic pattern or setting has no effect, or matches unintended topics
   remedy: >-
     Correct it or remove it, or grant Describe on the topics to the principal of the mirror.
-  failover: ready with limits
 - code: spill_failed
   severity: warning
   summary: the spill files cannot be used
@@ -825,7 +756,6 @@
     None, unless this lasts. Then read the log of the process.
   state: starting
   records: true
-  failover: not ready
   explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
     clusters_not_compared]
 - code: source_unknown
@@ -835,7 +765,6 @@
     None, unless this lasts. Then run `causeway check`.
   state: starting
   records: true
-  failover: not ready
 - code: target_unknown
   severity: warning
   summary: waiting for the target to respond
@@ -843,7 +772,6 @@
     None, unless this lasts. Then run `causeway check`.
   state: starting
   records: true
-  failover: not ready
   explains: [clusters_not_compared]
 - code: partial_view
   severity: warning
@@ -852,7 +780,6 @@
     None, unless this lasts. The status is complete again when a leader responds.
   state: degraded
   records: true
-  failover: not ready
   explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
     clusters_not_compared]
 - code: topics_unknown
@@ -862,7 +789,6 @@
     None, unless this lasts. Then run `causeway check`.
   state: starting
   records: true
-  failover: not ready
   explains: [nothing_mirrored]
   in:
     failback:
@@ -878,15 +804,12 @@
     None, unless this lasts. Then repair the checkpoint store; the log of the leader has the error.
   state: starting
   records: true
-  failover: not ready
   explains: [clusters_not_compared]
 - code: routes_unknown
   severity: warning
   summary: the list of routes may be incomplete
   remedy: >-
     Give every process the same routes, or repair the stored state, as the message says.
-  failover: not ready
-  on_promote: warns
   in:
     cutover:
       summary: the topics of another route are unknown
@@ -901,7 +824,6 @@
   details: >-
     A pattern must match the whole name of a topic.
   records: true
-  failover: not ready
 - code: partition_unknown
   severity: warning
   summary: partitions have no recent report
@@ -909,7 +831,6 @@
     None, unless this lasts. Then check the worker with `causeway workers list`.
   state: degraded
   records: true
-  failover: not ready
 - code: partition_padding
   severity: warning
   summary: target partitions are being padded to reach the offsets of the source
@@ -919,7 +840,6 @@
     topic earlier, delete the target topic.
   state: padding
   records: true
-  failover: not ready
   in:
     promote:
       remedy: >-
@@ -931,7 +851,6 @@
     None. A move or a restart takes about a second.
   state: draining
   records: true
-  failover: not ready
 - code: partition_not_started
   severity: warning
   summary: partitions are starting
@@ -939,21 +858,18 @@
     None, unless this lasts. Then correct the error that `causeway partitions list --filter starting` shows.
   state: starting
   records: true
-  failover: not ready
 - code: groups_unknown
   severity: warning
   summary: group sync has no recent result
   remedy: >-
     None, unless this lasts. Then run `causeway groups list`, which shows the error.
   state: starting
-  failover: not ready
 - code: inventory_unknown
   severity: warning
   summary: groups, configs and ACLs have not been compared recently
   remedy: >-
     None, unless this lasts. Then search the log of the leader for `failed to read the inventory`.
   state: starting
-  failover: not ready
 - code: unknown_code
   severity: error
   summary: a worker reports a condition that this process does not know
@@ -961,7 +877,6 @@
     Run the same release on all processes, and read the message.
   state: degraded
   records: true
-  failover: not ready
 
 # Features beside the data path.
 - code: group_sync_failed
@@ -971,8 +886,6 @@
     `causeway groups list` shows the reason for each group.
   details: >-
     See the [remedies](../guides/consumer-groups.md#states).
-  failover: not ready
-  on_promote: warns
 - code: group_on_both_clusters
   severity: warning
   summary: consumer groups run on both clusters, so each mirrored record is processed twice
@@ -982,7 +895,6 @@
   details: >-
     Typically, the consumers of a lost site have started again with that site.
     See [Groups on both clusters](../guides/consumer-groups.md#groups-on-both-clusters).
-  failover: ready with limits
   ignorable: true
   in:
     cutover:
@@ -998,7 +910,6 @@
     Mirroring continues, but a permission that was revoked on the source may still exist on the target. For a `blocked`
     change, grant the missing ACL, allow the value on the target, or make the change manually. If a config should
     differ, add it to `route.topics.rules` or `route.sync.configs.exclude`.
-  failover: ready with limits
   in:
     cutover:
       summary: the changes of topic configs and ACLs cannot be listed
@@ -1035,8 +946,6 @@
     Remove `coordination.kafka.cluster` from a copy of the file, or name a third cluster there. Stop all processes, run
     `causeway state migrate --from FILE --to FILE`, and start them with the copy. If the target cannot hold a state topic,
     add the code to `route.readiness.ignore`.
-  failover: not ready
-  on_promote: warns
   ignorable: true
 - code: clusters_not_compared
   severity: info
@@ -1046,13 +955,11 @@
   details: >-
     A new topic is compared within seconds. A leader that was elected during an outage of the source cannot compare the
     logs, but it can fail over. If a partition is named, the search for records of other producers is incomplete.
-  failover: not ready
 - code: failover_blocked
   severity: info
   summary: the failover command would be refused, or would wait
   remedy: >-
     Follow the message. `causeway failover --to TARGET --dry-run` lists all blockers.
-  failover: not ready
   in:
     failover:
       summary: the target topics are unknown
@@ -1064,8 +971,6 @@
   remedy: >-
     Repair the gateway's connection to the API, or restart it with the URLs of all processes in `--api`. If it is
     stopped permanently, delete its `--state`, and run `causeway gateways remove ID --route ROUTE`.
-  failover: not ready
-  on_promote: warns
 - code: gateway_unresponsive
   severity: info
   summary: gateways do not report to the leader, so their clients cannot be moved
@@ -1077,8 +982,6 @@
     A cutover that accepts this blocker removes the gateways that do not report. It also excludes each gateway that
     does not pause its clients within 0.4 to 1.2 seconds, and names it. Such a gateway forwards writes to the old cluster
     until it reaches the API. If you do not know the gateways, replace their token, and run `causeway gateways remove '*'`.
-  failover: not ready
-  on_promote: warns
   in:
     cutover:
       summary: gateways do not respond to the leader, so their clients cannot be moved
@@ -1089,8 +992,6 @@
     Follow the message. `--upstream` must lead to the route's configured source, and `--target-upstream` to its target.
     Otherwise the clients of these gateways fail or stay on the old cluster. To remove a gateway, stop it and run
     `causeway gateways remove ID --route ROUTE`.
-  failover: not ready
-  on_promote: warns
 - code: clients_held
   severity: info
   summary: the gateways have paused their clients for a cutover
@@ -1119,8 +1020,6 @@
   remedy: >-
     Restore the registry, or correct `schema_registry` of that cluster; `causeway check` tests it. Records are still
     mirrored, but consumers on {target} cannot read those whose schemas are not copied.
-  failover: not ready
-  on_promote: warns # it waits for schemas_not_compared
 - code: source_registry_unreachable
   severity: warning
   summary: the schema registry of {source} cannot be read
@@ -1128,7 +1027,6 @@
     Restore the registry, or correct `schema_registry` of that cluster; `causeway check` tests it. Records are still
     mirrored, but new schemas are not. A failover does not need this registry, but consumers then get errors for the schemas
     that were not copied.
-  failover: ready with limits
 - code: registry_not_switched
   severity: warning
   summary: the mode of a schema registry has not followed the cutover
@@ -1138,8 +1036,6 @@
   details: >-
     See [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually). If the registry has no IMPORT mode, remove
     `schema_registry` from both clusters afterwards.
-  failover: not ready
-  on_promote: warns
 - code: registry_lacks_schemas
   severity: warning
   summary: the active schema registry lacks the schemas of older records
@@ -1151,15 +1047,12 @@
     The leader reserves a new range of IDs in such a registry within seconds. A schema that was registered before that can have
     the ID of an older schema. Deleting the subject `causeway-reserved-ids` permanently also causes this condition. See
     [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually) for the import of a placeholder.
-  failover: not ready
-  on_promote: warns
 - code: schemas_never_synced
   severity: info
   summary: a schema registry has become the active one while it was empty, and before any schema sync
   remedy: >-
     If older records need schemas, move the clients back to the other cluster, so that the sync copies them. If you import them
     yourself, or no record needs them, add the code to `route.readiness.ignore`.
-  failover: ready with limits
   ignorable: true
 - code: registries_swapped
   severity: info
@@ -1167,7 +1060,6 @@
   remedy: >-
     Check that `schema_registry.url` of each cluster names that cluster's registry. If another deployment syncs the schemas
     from {target} to {source}, add the code to `route.readiness.ignore`.
-  failover: not ready
   ignorable: true
 - code: source_registry_in_import_mode
   severity: info
@@ -1178,7 +1070,6 @@
     then make it writable.
   details: >-
     See [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually).
-  failover: ready with limits
   ignorable: true
 - code: registry_not_in_import_mode
   severity: info
@@ -1192,8 +1083,6 @@
     Causeway sets the mode itself only for an empty registry, and after a failback or an undo. Without `force=true`, Confluent
     Schema Registry can delete soft-deleted versions permanently. It also needs `mode.mutability=true`. See
     [Schema registries](../guides/schema-registry.md).
-  failover: not ready
-  on_promote: warns # schema_import_failed decides for each subject
   ignorable: true
 - code: schema_conflict
   severity: info
@@ -1206,7 +1095,6 @@
   details: >-
     A subject that was deleted permanently on the source and then registered again also causes this, because the sync copies
     no hard delete.
-  failover: not ready
   ignorable: true
 - code: schema_import_changed
   severity: info
@@ -1214,7 +1102,6 @@
   remedy: >-
     Use a registry that keeps the IDs, the versions and the schemas of imports. If the message names a version with a wrong ID,
     delete it permanently, because consumers could decode records with it. No schema is imported while it exists.
-  failover: not ready
   ignorable: true
 - code: schema_import_failed
   severity: info
@@ -1222,23 +1109,18 @@
   remedy: >-
     Correct the cause that `causeway schemas list` shows. The sync retries a rejected import every 5 minutes, and before a
     promote. If no record needs the subject, add it to `route.sync.schemas.exclude`.
-  failover: not ready
   ignorable: true
 - code: schemas_not_compared
   severity: info
   summary: the schema registries have not been compared recently, so {target} may lack schemas
   remedy: >-
     The leader compares them every few seconds. If that fails, `causeway schemas list` shows the error.
-  failover: not ready
-  on_promote: waits
   ignorable: true
 - code: schema_not_on_target
   severity: info
   summary: schemas are not copied to the schema registry of {target} yet
   remedy: >-
     Wait. `causeway schemas list` shows the progress.
-  failover: not ready
-  on_promote: waits
   ignorable: true
   in:
     failover:
@@ -1250,7 +1132,6 @@
   remedy: >-
     Set `schema_registry` for both clusters (`--source-registry`, `--target-registry`). If the schemas are copied in
     another way, add the code to `route.readiness.ignore`.
-  failover: not ready
   ignorable: true
 - code: schema_not_selected
   severity: info
@@ -1260,7 +1141,6 @@
     `route.sync.schemas.exclude`. Only the default context can be synced.
   details: >-
     These subjects are named after no topic, as with `RecordNameStrategy`, or they are in another context.
-  failover: ready with limits
   ignorable: true
 - code: schema_relocated
   severity: info
@@ -1271,7 +1151,6 @@
   details: >-
     Both registries have assigned the version number, usually because a failover has lost a schema. The sync keeps both
     schemas.
-  failover: ready with limits
   ignorable: true
 - code: schema_differs
   severity: info
@@ -1279,7 +1158,6 @@
   remedy: >-
     `causeway schemas list` shows the difference. Correct it on {target}, or add the subject to `route.readiness.ignore`.
     Applications that need the rules of a schema, for example to encrypt fields, need a registry that keeps them.
-  failover: ready with limits
   ignorable: true
 
 # Items of the inventory that a failover would not cover. They do not make a route unhealthy.
@@ -1289,14 +1167,12 @@
   remedy: >-
     If the message names an ACL or an option, add it, or add the item to `route.readiness.ignore`. A new topic is read
     within seconds.
-  failover: not ready
   ignorable: true
 - code: group_not_selected
   severity: info
   summary: consumer groups are not synced, and would have no offsets on the target
   remedy: >-
     Select them with `route.sync.groups.include` (`--groups`), or add them to `route.readiness.ignore`.
-  failover: not ready
   ignorable: true
 - code: group_not_synced
   severity: info
@@ -1305,8 +1181,6 @@
     `causeway groups describe GROUP` shows the reason for each partition.
   details: >-
     See the [remedies](../guides/consumer-groups.md#states).
-  failover: not ready
-  on_promote: warns
   ignorable: true
   in:
     cutover:
@@ -1325,8 +1199,6 @@
     `group_not_selected:GROUP` to `route.readiness.ignore`. With `copy_of_target`, select the group in both
     routes, or [set the offsets yourself](../guides/two-way.md#offsets-that-are-not-synced) at a failover, and add the group to
     `route.readiness.ignore`.
-  failover: not ready
-  on_promote: warns
   ignorable: true
   cases:
     members: >-
@@ -1343,7 +1215,6 @@
   remedy: >-
     Find out which of the two topics no application uses. Save its records if they are needed, and delete it. The route then
     mirrors the other one. If both are in use, add the topic to `route.topics.exclude`.
-  failover: not ready
   ignorable: true
   of_topics: true
 - code: topic_not_mirrored
@@ -1352,7 +1223,6 @@
   remedy: >-
     Run `causeway topics add TOPIC --route ROUTE`, or add the topic to `route.topics.exclude`. The copy follows the records
     that the other cluster already has in the topic.
-  failover: not ready
   ignorable: true
   of_topics: true
 - code: internal_topics_renamed
@@ -1361,7 +1231,6 @@
   remedy: >-
     Give each of these topics its own name in `route.topics.rules`, or mirror the application with a route that renames
     nothing.
-  failover: not ready
   ignorable: true
 - code: outputs_not_mirrored
   severity: info
@@ -1372,7 +1241,6 @@
   details: >-
     The application would continue on the target after records whose results are only on the source. See
     [Move applications](../guides/applications.md).
-  failover: not ready
   ignorable: true
 - code: share_group_not_synced
   severity: info
@@ -1380,7 +1248,6 @@
   remedy: >-
     The state of a share group cannot be synced. Set `share.auto.offset.reset=earliest` for the group on the target, so
     that it skips no record. Then add the group to `route.readiness.ignore`.
-  failover: not ready
   ignorable: true
 - code: acl_not_on_target
   severity: info
@@ -1391,14 +1258,12 @@
   details: >-
     If the subject is a topic, the source has no ACL for it, and the target restricts it. Grant the applications their
     ACLs on the target. Then add `acl_not_on_target:TOPIC` to `route.readiness.ignore`.
-  failover: not ready
   ignorable: true
 - code: access_denied_on_target
   severity: info
   summary: DENY ACLs on the target override access that the source allows
   remedy: >-
     Delete the DENY ACLs on the target, or add them to `route.readiness.ignore`. A failover does not delete them.
-  failover: not ready
   ignorable: true
 - code: scram_user_missing
   severity: info
@@ -1406,7 +1271,6 @@
   remedy: >-
     Kafka does not reveal passwords, so create the credentials on the target with `kafka-configs.sh`, or add the users
     to `route.readiness.ignore`.
-  failover: not ready
   ignorable: true
 - code: offsets_differ
   severity: info
@@ -1418,7 +1282,6 @@
     A promote that moves the clients of gateways cannot accept this code, because running consumers could skip
     records. Set `route.preserve_offsets`, and run `causeway topics rebuild TOPIC --route ROUTE`. Or stop the clients and the
     gateways. A failover can accept the code; stop the consumers first.
-  failover: not ready
   ignorable: true
   of_topics: true
   in:
@@ -1455,7 +1318,6 @@
   summary: the output topics of applications are not known, so a failover may lose their results
   remedy: >-
     List the topics in `route.sync.groups.outputs`. If the application writes no other topic, add it to `route.readiness.ignore`.
-  failover: ready with limits
   ignorable: true
 - code: stateful_application
   severity: info
@@ -1467,7 +1329,6 @@
   details: >-
     A commit is synced only after the listed topics are mirrored up to the time of the commit, so a failover loses no
     result. It is not exactly-once, whatever the `processing.guarantee`. See [Move applications](../guides/applications.md).
-  failover: ready with limits
   ignorable: true
 - code: streams_state_invalid
   severity: info
@@ -1483,7 +1344,6 @@
     needs no rewind. After either cutover, change the connectors that are listed as `connector_uses_source`.
   details: >-
     See [Move applications](../guides/applications.md).
-  failover: ready with limits
   ignorable: true
 - code: connector_uses_source
   severity: info
@@ -1497,7 +1357,6 @@
     corrected later. An alias, a third cluster and the placeholder of a config provider cannot be distinguished from the source,
     so they are listed too. Config values are never shown. See
     [Move applications](../guides/applications.md#change-connectors-that-contain-the-sources-address).
-  failover: ready with limits
   ignorable: true
 - code: offset_metadata_dropped
   severity: info
@@ -1506,14 +1365,12 @@
     Make sure that the applications work without it; they may process some records again. With `route.preserve_offsets`,
     a promote copies the metadata. A failover under load may not. franz-go stores only its member ID by default, so add
     `offset_metadata_dropped:GROUP` to `route.readiness.ignore` for its groups.
-  failover: ready with limits
   ignorable: true
 - code: group_repeats_records
   severity: info
   summary: consumer groups would read some records again
   remedy: >-
     Make sure that the applications tolerate duplicates. `causeway groups describe GROUP` shows the reason.
-  failover: ready with limits
   ignorable: true
   in:
     promote:
@@ -1537,7 +1394,6 @@
   summary: consumer groups also read topics that this route does not mirror, or that are copy-only
   remedy: >-
     Give these topics a standby too, or add the groups to `route.readiness.ignore`.
-  failover: ready with limits
   ignorable: true
 - code: fence_unavailable
   severity: info
@@ -1549,7 +1405,6 @@
     Such a worker can later append old records to a promoted topic. A cutover normally prevents that by fencing the worker's
     producer ID. See
     [Frozen workers](../guides/disaster-recovery.md#frozen-workers).
-  failover: ready with limits
   ignorable: true
   in:
     cutover:
@@ -1569,7 +1424,6 @@
     Config sync does not copy this config to a standby. A promote or a failover copies it if it is set on the source topic,
     so the condition can appear after a failback or an undo. To prevent that, add the config to
     `route.sync.configs.exclude`.
-  failover: ready with limits
   ignorable: true
   of_topics: true
 - code: config_differs
@@ -1580,7 +1434,6 @@
     config to `route.sync.configs.exclude`, or the topic to `route.readiness.ignore`.
   details: >-
     `causeway sync plan` shows why a cutover cannot set them.
-  failover: ready with limits
   ignorable: true
   of_topics: true
   in:
@@ -1594,21 +1447,18 @@
   remedy: >-
     Create the prefixed ACL on the target when no route mirrors topics with that prefix any more. If the applications
     create no topics, add the ACL to `route.readiness.ignore`.
-  failover: ready with limits
   ignorable: true
 - code: access_not_restricted
   severity: info
   summary: the target allows access that the source denies
   remedy: >-
     Enable an authorizer on the target and create the DENY ACLs there, or add the items to `route.readiness.ignore`.
-  failover: ready with limits
   ignorable: true
 - code: quota_missing
   severity: info
   summary: the target lacks client quotas
   remedy: >-
     Set the quotas on the target with `kafka-configs.sh`, or add them to `route.readiness.ignore`.
-  failover: ready with limits
   ignorable: true
 - code: copies_not_purged
   severity: info
@@ -1867,7 +1717,6 @@
   details: >-
     A failover only warns of a topic that is not mirrored. A copy-only topic, or a mirrored topic with another name or
     other partitions, blocks it, which the status shows as `failover_blocked`.
-  failover: not ready
   ignorable: true
   of_topics: true
 - code: protocol_unsupported
@@ -1877,7 +1726,6 @@
     For an old request version, upgrade the client, or remove its fixed broker version. For `ConsumerGroupHeartbeat`,
     upgrade the standby to Kafka 4.0, or set `group.protocol=classic`. For SASL, give the gateways a listener of the standby
     that has the same mechanisms.
-  failover: not ready
   ignorable: true
 - code: client_list_incomplete
   severity: info
@@ -2286,7 +2134,6 @@
   summary: this is the status of one worker
   remedy: >-
     Ask a controller for the status of the whole route.
-  failover: not ready
   explains: [nothing_mirrored, clusters_not_compared]
 - code: worker_without_api
   severity: info
@@ -2294,8 +2141,6 @@
   remedy: >-
     Start the worker with `-worker_port`. Until then, a halted partition is noticed only when its checkpoint has not
     advanced for two minutes.
-  failover: not ready
-  on_promote: warns
 - code: topic_pattern_unmatched
   severity: info
   summary: a topic pattern matches nothing
