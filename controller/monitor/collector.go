@@ -197,11 +197,9 @@ func (c *Collector) processConditions() []status.Condition {
 		all = append(all, status.Draining.OfRoute(""))
 	}
 	if err := c.deps.CatalogProblem(); err != nil {
-		all = append(all, status.Condition{
-			Code:    status.RoutesUnknown,
-			Scope:   status.ScopeDeployment,
-			Message: err.Error(),
-		})
+		unknown := status.RoutesUnknown.OfRoute(err.Error())
+		unknown.Scope = status.ScopeDeployment
+		all = append(all, unknown)
 	}
 
 	leader := c.deps.Leader.latest.Load()

@@ -1545,9 +1545,10 @@ components:
     Condition:
       type: object
       description: A problem, or a fact that an operator should know. The conditions of a partition have no summary and no remedy.
-      required: [code, severity, scope, message]
+      required: [condition, code, severity, scope, message]
       properties:
-        code: {type: string, description: docs/reference/runbook.md lists the codes., example: target_unreachable}
+        condition: {type: string, description: One of the stable conditions that docs/reference/runbook.md lists., example: partition_halted}
+        code: {type: string, description: 'The reason. It is more detailed than the condition, and can change in any release.', example: acl_missing}
         severity: {type: string, enum: [info, warning, error]}
         scope: {type: string, enum: [deployment, route, topic, partition, group, resource]}
         subjects: {type: array, description: 'The affected topics, partitions, groups or resources; at most 100.', items: {type: string}}
@@ -2037,9 +2038,10 @@ components:
     CutoverFinding:
       type: object
       description: A condition that blocks a cutover or needs attention. docs/reference/runbook.md lists the codes.
-      required: [code, severity, scope, message, effect, acceptable]
+      required: [condition, code, severity, scope, message, effect, acceptable]
       properties:
-        code: {type: string}
+        condition: {type: string, description: One of the stable conditions that docs/reference/runbook.md lists., example: clients_active}
+        code: {type: string, description: 'The reason. It is more detailed than the condition, and can change in any release.', example: source_still_written}
         severity: {type: string, enum: [info, warning, error]}
         scope: {type: string, enum: [route, topic, partition, group, resource]}
         subjects: {type: array, items: {type: string}, description: 'The affected partitions, topics or groups; at most 100.'}

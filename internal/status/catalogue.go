@@ -38,6 +38,7 @@ const (
 // Entry describes a code, and what a condition with that code means for the verdict.
 type Entry struct {
 	Code     Code     `json:"code"     yaml:"code"`
+	Type     Type     `json:"-"        yaml:"condition"`
 	Severity Severity `json:"severity" yaml:"severity"`
 	Summary  string   `json:"summary"  yaml:"summary"` // a lowercase phrase
 	Remedy   string   `json:"remedy"   yaml:"remedy"`  // whole sentences, with commands in backquotes

@@ -18,6 +18,7 @@
 
 # The route in one process.
 - code: route_failed
+  condition: misconfigured
   severity: error
   summary: the route cannot start
   remedy: >-
@@ -30,6 +31,7 @@
   explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
     nothing_mirrored, clusters_not_compared]
 - code: route_not_allowed
+  condition: misconfigured
   severity: error
   summary: the configuration does not allow this stored route
   remedy: >-
@@ -42,6 +44,7 @@
   explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
     nothing_mirrored, clusters_not_compared]
 - code: draining
+  condition: status_unknown
   severity: warning
   summary: a process is shutting down
   remedy: >-
@@ -51,6 +54,7 @@
 
 # Outages.
 - code: target_unreachable
+  condition: target_unreachable
   severity: error
   summary: target unreachable
   remedy: >-
@@ -74,6 +78,7 @@
         The clients use {target}, and a retirement would give up {source}, which has the only other copy. If {target} is
         lost, first run `causeway failover --to SOURCE --route ROUTE`.
 - code: source_unreachable
+  condition: source_unreachable
   severity: error
   summary: source unreachable
   remedy: >-
@@ -103,6 +108,7 @@
       remedy: >-
         An undo compares both logs, so wait until {source} is back.
 - code: state_unavailable
+  condition: state_unavailable
   severity: error
   summary: cannot read or write the stored state
   remedy: >-
@@ -116,6 +122,7 @@
   explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
     schemas_not_compared, nothing_mirrored, clusters_not_compared]
 - code: state_write_rejected
+  condition: state_unavailable
   severity: error
   summary: a part of the route's state cannot be stored
   remedy: >-
@@ -123,6 +130,7 @@
     change that has made the value of the named key too large.
   state: degraded
 - code: source_partition_offline
+  condition: cluster_degraded
   severity: error
   summary: source partitions have no leader
   remedy: >-
@@ -140,6 +148,7 @@
       remedy: >-
         Repair {source}.
 - code: target_partition_offline
+  condition: cluster_degraded
   severity: error
   summary: target partitions have no leader
   remedy: >-
@@ -160,6 +169,7 @@
         partitions reject late writes of the workers. A worker that has not stopped can then write old records after those
         of the clients.
 - code: source_broker_unreachable
+  condition: cluster_degraded
   severity: error
   summary: a source broker is unreachable
   remedy: >-
@@ -167,6 +177,7 @@
     If the source cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
 - code: target_broker_unreachable
+  condition: cluster_degraded
   severity: error
   summary: a target broker is unreachable or does not respond
   remedy: >-
@@ -174,6 +185,7 @@
     Mirroring resumes by itself.
   state: degraded
 - code: worker_suspended
+  condition: state_unavailable
   severity: error
   summary: a worker has lost its ZooKeeper session
   remedy: >-
@@ -186,11 +198,13 @@
   records: true
   explains: [partition_not_started]
 - code: duplicate_process
+  condition: misconfigured
   severity: warning
   summary: two running processes have the same ID
   remedy: >-
     Restart one of the processes with another `--id`. The message names their hosts.
 - code: no_leader
+  condition: process_missing
   severity: warning
   summary: no process leads the route
   remedy: >-
@@ -203,6 +217,7 @@
   explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
     clusters_not_compared]
 - code: no_worker
+  condition: process_missing
   severity: error
   summary: partitions have no worker
   remedy: >-
@@ -214,6 +229,7 @@
   state: unassigned
   records: true
 - code: worker_unresponsive
+  condition: process_missing
   severity: error
   summary: a worker does not respond to the leader
   remedy: >-
@@ -225,6 +241,7 @@
 
 # Cutovers that have happened.
 - code: source_written_after_cutover
+  condition: stranded_records
   severity: error
   summary: producers have written to the old source since the cutover
   remedy: >-
@@ -238,6 +255,7 @@
   state: promoted
   records: true
 - code: failed_over
+  condition: failed_over
   severity: warning
   summary: failed over, not replicated
   remedy: >-
@@ -247,6 +265,7 @@
   state: promoted
   explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
 - code: stranded_records
+  condition: stranded_records
   severity: warning
   summary: the source has records that are never mirrored
   remedy: >-
@@ -278,6 +297,7 @@
       on {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE` instead, which keeps the records of {source}.
     exported: The command saves them to {file} first.
 - code: known_gaps
+  condition: known_gaps
   severity: info
   summary: one cluster has or had records that the other lacks
   remedy: >-
@@ -293,6 +313,7 @@
   cases:
     exported: The command saves them to {file} first.
 - code: partition_counts_differ
+  condition: config_differs
   severity: info
   summary: the partition counts differ, so keys change their partition when the producers move
   remedy: >-
@@ -311,6 +332,7 @@
         To keep the order of each key, let the consumers catch up on {target} before the producers start. A compacted
         topic keeps the old value of a key in its old partition.
 - code: log_starts_not_compared
+  condition: inventory_incomplete
   severity: info
   summary: "{target} has deleted records that {source} still has, and it is unknown whether they had expired"
   remedy: >-
@@ -319,6 +341,7 @@
   ignorable: true
   of_topics: true
 - code: keys_differ
+  condition: keys_differ
   severity: info
   summary: keys of a compacted topic have other latest values on {target} than on {source}
   remedy: >-
@@ -334,6 +357,7 @@
       remedy: >-
         Applications may find deleted keys and old values. Write or delete those keys again on {target}.
 - code: keys_not_compared
+  condition: keys_differ
   severity: info
   summary: keys of a compacted topic may differ, and have not been compared yet
   remedy: >-
@@ -349,12 +373,14 @@
       remedy: >-
         Applications may find deleted keys and old values. Write or delete those keys again on {target}.
 - code: stranded_unknown
+  condition: stranded_records
   severity: info
   summary: the old source cannot be read, so it may have records that the target lacks
   remedy: >-
     When the old source is reachable, save these records with `causeway gaps export FILE --route ROUTE`.
   records: true
 - code: rebuild_interrupted
+  condition: topic_not_mirrored
   severity: warning
   summary: a rebuild has ended early, so topics are not mirrored
   remedy: >-
@@ -364,6 +390,7 @@
     `causeway topics add TOPIC` continues that copy instead. `causeway topics remove TOPIC` removes the topic.
   records: true
 - code: rebuild_incomplete
+  condition: lagging
   severity: info
   summary: topics are being rebuilt, so their copy on {target} is incomplete
   remedy: >-
@@ -377,6 +404,7 @@
 
 # Halted partitions. A halted partition is retried every 10 seconds, and at once with `causeway partitions retry`.
 - code: acl_missing
+  condition: partition_halted
   severity: error
   summary: halted, because an ACL is missing
   remedy: >-
@@ -388,6 +416,7 @@
   records: true
   errors: [TOPIC_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED]
 - code: record_too_large
+  condition: partition_halted
   severity: error
   summary: halted, because a record is too large for the target
   remedy: >-
@@ -400,6 +429,7 @@
   records: true
   errors: [MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, REQUEST_TOO_LARGE]
 - code: record_rejected
+  condition: partition_halted
   severity: error
   summary: halted, because the target rejects a record
   remedy: >-
@@ -411,6 +441,7 @@
   records: true
   errors: [INVALID_TIMESTAMP, INVALID_RECORD]
 - code: batch_corrupt
+  condition: partition_halted
   severity: error
   summary: halted, because a source batch cannot be read
   remedy: >-
@@ -420,6 +451,7 @@
   records: true
   errors: [CORRUPT_BATCH, CORRUPT_MESSAGE, MEMORY_LIMIT]
 - code: source_truncated
+  condition: records_lost
   severity: error
   summary: halted, because the source deleted records before they were copied
   remedy: >-
@@ -428,6 +460,7 @@
   records: true
   errors: [OFFSET_OUT_OF_RANGE]
 - code: source_diverged
+  condition: records_lost
   severity: error
   summary: halted, because the source log has diverged
   remedy: >-
@@ -439,6 +472,7 @@
   records: true
   errors: [DIVERGING_EPOCH]
 - code: source_topic_recreated
+  condition: records_lost
   severity: error
   summary: halted, because the source topic was deleted or recreated
   remedy: >-
@@ -448,6 +482,7 @@
   records: true
   errors: [TOPIC_RECREATED]
 - code: target_lost_records
+  condition: records_lost
   severity: error
   summary: halted, because the target has lost records
   remedy: >-
@@ -462,6 +497,7 @@
   records: true
   errors: [TARGET_LOST, TARGET_CHANGED]
 - code: foreign_writer
+  condition: partition_halted
   severity: error
   summary: halted, because another producer writes to the target partition
   remedy: >-
@@ -473,6 +509,7 @@
   records: true
   errors: [FOREIGN_WRITER]
 - code: target_topic_unusable
+  condition: partition_halted
   severity: error
   summary: halted, because the target topic is missing or unsuitable
   remedy: >-
@@ -484,6 +521,7 @@
   records: true
   errors: [UNSUPPORTED_FOR_MESSAGE_FORMAT, UNSUPPORTED_COMPRESSION_TYPE, INVALID_TOPIC_EXCEPTION]
 - code: checkpoint_missing
+  condition: partition_halted
   severity: error
   summary: halted, because the checkpoint is missing
   remedy: >-
@@ -499,6 +537,7 @@
   state: halted
   records: true
 - code: checkpoint_unusable
+  condition: partition_halted
   severity: error
   summary: halted, because the checkpoint cannot be used
   remedy: >-
@@ -508,6 +547,7 @@
   records: true
   errors: [INVALID_PRODUCER_EPOCH, LAST_BATCH_MISSING]
 - code: same_cluster
+  condition: partition_halted
   severity: error
   summary: halted, because the source and target addresses lead to the same cluster
   remedy: >-
@@ -518,6 +558,7 @@
   state: halted
   records: true
 - code: replication_loop
+  condition: partition_halted
   severity: error
   summary: halted, because the topic would be mirrored in a loop
   remedy: >-
@@ -529,6 +570,7 @@
   state: halted
   records: true
 - code: route_conflict
+  condition: partition_halted
   severity: error
   summary: halted, because of a conflict with another route
   remedy: >-
@@ -541,6 +583,7 @@
       remedy: >-
         Select the topics of only one direction with `--topics`.
 - code: topic_not_allowed
+  condition: partition_halted
   severity: error
   summary: halted, because the configuration does not allow the topic
   remedy: >-
@@ -557,6 +600,7 @@
       remedy: >-
         Correct the configuration, or select the other topics with `--topics`.
 - code: configuration_invalid
+  condition: partition_halted
   severity: error
   summary: halted, because the configuration does not fit the topic
   remedy: >-
@@ -564,6 +608,7 @@
   state: halted
   records: true
 - code: partition_halted
+  condition: partition_halted
   severity: error
   summary: halted, because of an error
   remedy: >-
@@ -576,6 +621,7 @@
 
 # Records that are not being copied.
 - code: leader_outdated
+  condition: misconfigured
   severity: warning
   summary: the leader has an older configuration than the route
   remedy: >-
@@ -583,6 +629,7 @@
     with its old file.
   records: true
 - code: fingerprint_mismatch
+  condition: misconfigured
   severity: warning
   summary: partitions wait for a process to get the configuration of the route
   remedy: >-
@@ -590,6 +637,7 @@
   state: starting
   records: true
 - code: awaiting_restore
+  condition: state_unavailable
   severity: warning
   summary: the route waits for a restore
   remedy: >-
@@ -600,6 +648,7 @@
   records: true
   explains: [topics_unknown, nothing_mirrored]
 - code: topic_missing
+  condition: topic_not_mirrored
   severity: error
   summary: a configured topic is not mirrored
   remedy: >-
@@ -613,6 +662,7 @@
       remedy: >-
         None. The records on {source} are kept.
 - code: discovery_failed
+  condition: cluster_degraded
   severity: warning
   summary: topic discovery fails
   remedy: >-
@@ -621,6 +671,7 @@
   records: true
   explains: [topics_unknown, nothing_mirrored]
 - code: target_may_lack_records
+  condition: records_lost
   severity: error
   summary: the target appears to have lost records
   remedy: >-
@@ -628,6 +679,7 @@
   state: degraded
   records: true
 - code: target_deleted_records
+  condition: records_lost
   severity: error
   summary: the target has deleted records that the source retains
   remedy: >-
@@ -643,6 +695,7 @@
       remedy: >-
         When {source} returns, save the records with `causeway gaps export FILE --route ROUTE`.
 - code: source_failing
+  condition: cluster_degraded
   severity: warning
   summary: requests to the source fail
   remedy: >-
@@ -650,6 +703,7 @@
   state: degraded
   records: true
 - code: target_failing
+  condition: cluster_degraded
   severity: warning
   summary: requests to the target fail
   remedy: >-
@@ -661,6 +715,7 @@
   state: degraded
   records: true
 - code: transaction_stalled
+  condition: open_transaction
   severity: warning
   summary: an open transaction holds back records
   remedy: >-
@@ -673,6 +728,7 @@
   state: degraded
   records: true
 - code: target_transaction_open
+  condition: open_transaction
   severity: warning
   summary: an open transaction on the target hides mirrored records
   remedy: >-
@@ -683,6 +739,7 @@
     A transaction hangs if the target has lost its marker, for example in an unclean leader election.
   records: true
 - code: config_conflict
+  condition: misconfigured
   severity: warning
   summary: a config of the target topic puts records at risk
   remedy: >-
@@ -693,6 +750,7 @@
   state: degraded
   records: true
 - code: source_topic_deleted
+  condition: topic_not_mirrored
   severity: info
   summary: the source topic was deleted
   remedy: >-
@@ -701,6 +759,7 @@
   state: stopped
   records: true
 - code: route_paused
+  condition: paused
   severity: warning
   summary: paused by an operator
   remedy: >-
@@ -712,6 +771,7 @@
     promote:
       summary: the route is paused, and has records that are not mirrored
 - code: partition_paused
+  condition: paused
   severity: warning
   summary: partitions are paused
   remedy: >-
@@ -722,6 +782,7 @@
     promote:
       summary: paused partitions have records that are not mirrored
 - code: configuration_differs
+  condition: misconfigured
   severity: warning
   summary: the processes have different configurations
   remedy: >-
@@ -729,17 +790,20 @@
   details: >-
     This is normal during a [rolling change](../guides/operations.md#change-the-configuration).
 - code: patterns_differ
+  condition: misconfigured
   severity: warning
   summary: another process may select topics that are not mirrored
   remedy: >-
     Give all processes the same patterns, and reload or restart them. Only the patterns of the leader select topics.
   records: true
 - code: topic_pattern_suspicious
+  condition: misconfigured
   severity: warning
   summary: a topic pattern or setting has no effect, or matches unintended topics
   remedy: >-
     Correct it or remove it, or grant Describe on the topics to the principal of the mirror.
 - code: spill_failed
+  condition: maintenance_needed
   severity: warning
   summary: the spill files cannot be used
   remedy: >-
@@ -750,6 +814,7 @@
 
 # Facts that are not known yet, or no longer.
 - code: route_starting
+  condition: status_unknown
   severity: warning
   summary: the route is starting
   remedy: >-
@@ -759,6 +824,7 @@
   explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
     clusters_not_compared]
 - code: source_unknown
+  condition: status_unknown
   severity: warning
   summary: waiting for the source to respond
   remedy: >-
@@ -766,6 +832,7 @@
   state: starting
   records: true
 - code: target_unknown
+  condition: status_unknown
   severity: warning
   summary: waiting for the target to respond
   remedy: >-
@@ -774,6 +841,7 @@
   records: true
   explains: [clusters_not_compared]
 - code: partial_view
+  condition: status_unknown
   severity: warning
   summary: this status covers only this process, because no leader has responded
   remedy: >-
@@ -783,6 +851,7 @@
   explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
     clusters_not_compared]
 - code: topics_unknown
+  condition: status_unknown
   severity: warning
   summary: the topics of the source have not been listed
   remedy: >-
@@ -798,6 +867,7 @@
       remedy: >-
         Before you delete the data of {source}, check that {target} has every topic that is needed.
 - code: promotions_unknown
+  condition: status_unknown
   severity: warning
   summary: the promoted topics have not been read
   remedy: >-
@@ -806,6 +876,7 @@
   records: true
   explains: [clusters_not_compared]
 - code: routes_unknown
+  condition: misconfigured
   severity: warning
   summary: the list of routes may be incomplete
   remedy: >-
@@ -816,6 +887,7 @@
       remedy: >-
         Wait.
 - code: nothing_mirrored
+  condition: topic_not_mirrored
   severity: warning
   summary: no partition is mirrored
   remedy: >-
@@ -825,6 +897,7 @@
     A pattern must match the whole name of a topic.
   records: true
 - code: partition_unknown
+  condition: status_unknown
   severity: warning
   summary: partitions have no recent report
   remedy: >-
@@ -832,6 +905,7 @@
   state: degraded
   records: true
 - code: partition_padding
+  condition: lagging
   severity: warning
   summary: target partitions are being padded to reach the offsets of the source
   remedy: >-
@@ -845,6 +919,7 @@
       remedy: >-
         `causeway status` shows the progress.
 - code: partition_draining
+  condition: status_unknown
   severity: warning
   summary: partitions are stopping, to move or to restart
   remedy: >-
@@ -852,6 +927,7 @@
   state: draining
   records: true
 - code: partition_not_started
+  condition: status_unknown
   severity: warning
   summary: partitions are starting
   remedy: >-
@@ -859,18 +935,21 @@
   state: starting
   records: true
 - code: groups_unknown
+  condition: status_unknown
   severity: warning
   summary: group sync has no recent result
   remedy: >-
     None, unless this lasts. Then run `causeway groups list`, which shows the error.
   state: starting
 - code: inventory_unknown
+  condition: status_unknown
   severity: warning
   summary: groups, configs and ACLs have not been compared recently
   remedy: >-
     None, unless this lasts. Then search the log of the leader for `failed to read the inventory`.
   state: starting
 - code: unknown_code
+  condition: misconfigured
   severity: error
   summary: a worker reports a condition that this process does not know
   remedy: >-
@@ -880,6 +959,7 @@
 
 # Features beside the data path.
 - code: group_sync_failed
+  condition: sync_failed
   severity: warning
   summary: consumer groups cannot be synced
   remedy: >-
@@ -887,6 +967,7 @@
   details: >-
     See the [remedies](../guides/consumer-groups.md#states).
 - code: group_on_both_clusters
+  condition: group_on_both_clusters
   severity: warning
   summary: consumer groups run on both clusters, so each mirrored record is processed twice
   remedy: >-
@@ -902,6 +983,7 @@
       remedy: >-
         Stop the consumers on {source}. A member that has crashed expires after its session timeout, by default 45 seconds.
 - code: sync_failed
+  condition: sync_failed
   severity: warning
   summary: topic configs or ACLs cannot be synced
   remedy: >-
@@ -914,17 +996,20 @@
     cutover:
       summary: the changes of topic configs and ACLs cannot be listed
 - code: state_foreign_record
+  condition: maintenance_needed
   severity: warning
   summary: another program writes to the state topic
   remedy: >-
     Stop that program, and produce a tombstone for the key that the message names. The record is ignored until then.
 - code: state_not_compacted
+  condition: maintenance_needed
   severity: warning
   summary: the log cleaner does not compact the state topic
   remedy: >-
     Read `log-cleaner.log` on the broker that leads the state topic, and restart the broker if its cleaner thread has died.
     Check that `log.cleaner.enable` is true, and that `min.compaction.lag.ms` of the topic is 0.
 - code: memory_exhausted
+  condition: maintenance_needed
   severity: warning
   summary: the process needs more memory than worker.memory, and spends CPU time on garbage collection
   remedy: >-
@@ -932,6 +1017,7 @@
   details: >-
     See [Sizing](../guides/sizing.md).
 - code: certificate_expiring
+  condition: maintenance_needed
   severity: warning
   summary: a client certificate has expired or expires soon
   remedy: >-
@@ -940,6 +1026,7 @@
   details: >-
     See [Rotation](../guides/security.md#rotation).
 - code: state_on_source
+  condition: failover_blocked
   severity: info
   summary: the state topic is on the source, so a failover is impossible if the source is lost
   remedy: >-
@@ -948,6 +1035,7 @@
     add the code to `route.readiness.ignore`.
   ignorable: true
 - code: clusters_not_compared
+  condition: status_unknown
   severity: info
   summary: the logs of the clusters have not been compared recently
   remedy: >-
@@ -956,6 +1044,7 @@
     A new topic is compared within seconds. A leader that was elected during an outage of the source cannot compare the
     logs, but it can fail over. If a partition is named, the search for records of other producers is incomplete.
 - code: failover_blocked
+  condition: failover_blocked
   severity: info
   summary: the failover command would be refused, or would wait
   remedy: >-
@@ -966,12 +1055,14 @@
       remedy: >-
         Give the controller the topic mapping file.
 - code: gateway_holding
+  condition: gateway_not_ready
   severity: warning
   summary: gateways have not confirmed that they have resumed their clients, so the clients may still be paused
   remedy: >-
     Repair the gateway's connection to the API, or restart it with the URLs of all processes in `--api`. If it is
     stopped permanently, delete its `--state`, and run `causeway gateways remove ID --route ROUTE`.
 - code: gateway_unresponsive
+  condition: gateway_not_ready
   severity: info
   summary: gateways do not report to the leader, so their clients cannot be moved
   remedy: >-
@@ -986,6 +1077,7 @@
     cutover:
       summary: gateways do not respond to the leader, so their clients cannot be moved
 - code: gateway_misconfigured
+  condition: gateway_not_ready
   severity: info
   summary: gateways cannot move their clients to the standby
   remedy: >-
@@ -993,6 +1085,7 @@
     Otherwise the clients of these gateways fail or stay on the old cluster. To remove a gateway, stop it and run
     `causeway gateways remove ID --route ROUTE`.
 - code: clients_held
+  condition: cutover_in_progress
   severity: info
   summary: the gateways have paused their clients for a cutover
   remedy: >-
@@ -1001,6 +1094,7 @@
   details: >-
     The clients resume only while a leader can write the state.
 - code: cutover_in_progress
+  condition: cutover_in_progress
   severity: info
   summary: a cutover is running
   remedy: >-
@@ -1015,12 +1109,14 @@
 
 # Schema sync.
 - code: target_registry_unreachable
+  condition: sync_failed
   severity: warning
   summary: the schema registry of {target} cannot be read
   remedy: >-
     Restore the registry, or correct `schema_registry` of that cluster; `causeway check` tests it. Records are still
     mirrored, but consumers on {target} cannot read those whose schemas are not copied.
 - code: source_registry_unreachable
+  condition: sync_failed
   severity: warning
   summary: the schema registry of {source} cannot be read
   remedy: >-
@@ -1028,6 +1124,7 @@
     mirrored, but new schemas are not. A failover does not need this registry, but consumers then get errors for the schemas
     that were not copied.
 - code: registry_not_switched
+  condition: sync_failed
   severity: warning
   summary: the mode of a schema registry has not followed the cutover
   remedy: >-
@@ -1037,6 +1134,7 @@
     See [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually). If the registry has no IMPORT mode, remove
     `schema_registry` from both clusters afterwards.
 - code: registry_lacks_schemas
+  condition: sync_failed
   severity: warning
   summary: the active schema registry lacks the schemas of older records
   remedy: >-
@@ -1048,6 +1146,7 @@
     the ID of an older schema. Deleting the subject `causeway-reserved-ids` permanently also causes this condition. See
     [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually) for the import of a placeholder.
 - code: schemas_never_synced
+  condition: schema_differs
   severity: info
   summary: a schema registry has become the active one while it was empty, and before any schema sync
   remedy: >-
@@ -1055,6 +1154,7 @@
     yourself, or no record needs them, add the code to `route.readiness.ignore`.
   ignorable: true
 - code: registries_swapped
+  condition: schemas_not_synced
   severity: info
   summary: the schema registry of {source} looks like the standby, and that of {target} looks like the active one
   remedy: >-
@@ -1062,6 +1162,7 @@
     from {target} to {source}, add the code to `route.readiness.ignore`.
   ignorable: true
 - code: source_registry_in_import_mode
+  condition: schema_differs
   severity: info
   summary: both schema registries are in IMPORT mode, so producers on {source} cannot register schemas
   remedy: >-
@@ -1072,6 +1173,7 @@
     See [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually).
   ignorable: true
 - code: registry_not_in_import_mode
+  condition: schemas_not_synced
   severity: info
   summary: the schema registry of {target} is not in IMPORT mode, so no schema is copied
   remedy: >-
@@ -1085,6 +1187,7 @@
     [Schema registries](../guides/schema-registry.md).
   ignorable: true
 - code: schema_conflict
+  condition: schemas_not_synced
   severity: info
   summary: the schema registry of {target} has another schema under the same ID or version
   remedy: >-
@@ -1097,6 +1200,7 @@
     no hard delete.
   ignorable: true
 - code: schema_import_changed
+  condition: schemas_not_synced
   severity: info
   summary: the schema registry of {target} has accepted an import, but has stored something else
   remedy: >-
@@ -1104,6 +1208,7 @@
     delete it permanently, because consumers could decode records with it. No schema is imported while it exists.
   ignorable: true
 - code: schema_import_failed
+  condition: schemas_not_synced
   severity: info
   summary: schemas cannot be imported into the schema registry of {target}
   remedy: >-
@@ -1111,12 +1216,14 @@
     promote. If no record needs the subject, add it to `route.sync.schemas.exclude`.
   ignorable: true
 - code: schemas_not_compared
+  condition: schemas_not_synced
   severity: info
   summary: the schema registries have not been compared recently, so {target} may lack schemas
   remedy: >-
     The leader compares them every few seconds. If that fails, `causeway schemas list` shows the error.
   ignorable: true
 - code: schema_not_on_target
+  condition: schemas_not_synced
   severity: info
   summary: schemas are not copied to the schema registry of {target} yet
   remedy: >-
@@ -1127,6 +1234,7 @@
       remedy: >-
         Consumers on {target} get an error for the records that use these schemas.
 - code: target_registry_missing
+  condition: schemas_not_synced
   severity: info
   summary: "{source} has a schema registry, but {target} has none"
   remedy: >-
@@ -1134,6 +1242,7 @@
     another way, add the code to `route.readiness.ignore`.
   ignorable: true
 - code: schema_not_selected
+  condition: schema_differs
   severity: info
   summary: subjects are not synced, although records of any topic may use them
   remedy: >-
@@ -1143,6 +1252,7 @@
     These subjects are named after no topic, as with `RecordNameStrategy`, or they are in another context.
   ignorable: true
 - code: schema_relocated
+  condition: schema_differs
   severity: info
   summary: schemas have their ID on {target}, but another version or subject
   remedy: >-
@@ -1153,6 +1263,7 @@
     schemas.
   ignorable: true
 - code: schema_differs
+  condition: schema_differs
   severity: info
   summary: settings, metadata, rules or deletions of subjects differ on {target}
   remedy: >-
@@ -1162,6 +1273,7 @@
 
 # Items of the inventory that a failover would not cover. They do not make a route unhealthy.
 - code: inventory_incomplete
+  condition: inventory_incomplete
   severity: info
   summary: some groups, configs, ACLs, users or quotas cannot be read
   remedy: >-
@@ -1169,12 +1281,14 @@
     within seconds.
   ignorable: true
 - code: group_not_selected
+  condition: group_not_selected
   severity: info
   summary: consumer groups are not synced, and would have no offsets on the target
   remedy: >-
     Select them with `route.sync.groups.include` (`--groups`), or add them to `route.readiness.ignore`.
   ignorable: true
 - code: group_not_synced
+  condition: group_skips_records
   severity: info
   summary: the offsets of consumer groups cannot be translated, so the groups may skip records
   remedy: >-
@@ -1188,6 +1302,7 @@
       remedy: >-
         `causeway groups describe GROUP` shows the cause.
 - code: group_skips_records
+  condition: group_skips_records
   severity: info
   summary: consumer groups would skip records on the target
   remedy: >-
@@ -1210,6 +1325,7 @@
       None, if the application has moved to {target}. If that was only a trial, stop its consumers, and run
       `causeway groups sync GROUP --force --topics TOPIC --route ROUTE` before you start the application.
 - code: topic_on_both_clusters
+  condition: topic_not_mirrored
   severity: info
   summary: both clusters have records in a new topic, so the route cannot tell which one to copy
   remedy: >-
@@ -1218,6 +1334,7 @@
   ignorable: true
   of_topics: true
 - code: topic_not_mirrored
+  condition: topic_not_mirrored
   severity: info
   summary: topics match the route's patterns, but neither direction mirrors them
   remedy: >-
@@ -1226,6 +1343,7 @@
   ignorable: true
   of_topics: true
 - code: internal_topics_renamed
+  condition: dependency_not_mirrored
   severity: info
   summary: the route renames the internal topics of Kafka Streams applications, which would start on the target without their state
   remedy: >-
@@ -1233,6 +1351,7 @@
     nothing.
   ignorable: true
 - code: outputs_not_mirrored
+  condition: dependency_not_mirrored
   severity: info
   summary: applications keep state or results in topics that this route does not mirror
   remedy: >-
@@ -1243,6 +1362,7 @@
     [Move applications](../guides/applications.md).
   ignorable: true
 - code: share_group_not_synced
+  condition: group_not_selected
   severity: info
   summary: share groups would have no offsets on the target
   remedy: >-
@@ -1250,6 +1370,7 @@
     that it skips no record. Then add the group to `route.readiness.ignore`.
   ignorable: true
 - code: acl_not_on_target
+  condition: acl_not_on_target
   severity: info
   summary: the target lacks ACLs that applications have on the source
   remedy: >-
@@ -1260,12 +1381,14 @@
     ACLs on the target. Then add `acl_not_on_target:TOPIC` to `route.readiness.ignore`.
   ignorable: true
 - code: access_denied_on_target
+  condition: acl_not_on_target
   severity: info
   summary: DENY ACLs on the target override access that the source allows
   remedy: >-
     Delete the DENY ACLs on the target, or add them to `route.readiness.ignore`. A failover does not delete them.
   ignorable: true
 - code: scram_user_missing
+  condition: scram_user_missing
   severity: info
   summary: the target lacks SCRAM credentials
   remedy: >-
@@ -1273,6 +1396,7 @@
     to `route.readiness.ignore`.
   ignorable: true
 - code: offsets_differ
+  condition: offsets_differ
   severity: info
   summary: offsets differ, or are not known to be identical
   remedy: >-
@@ -1314,12 +1438,14 @@
       that the mirror runs with `route.preserve_offsets: true` (`--preserve-offsets`), and run
       `causeway topics rebuild TOPIC --route ROUTE`.
 - code: outputs_unknown
+  condition: application_state
   severity: info
   summary: the output topics of applications are not known, so a failover may lose their results
   remedy: >-
     List the topics in `route.sync.groups.outputs`. If the application writes no other topic, add it to `route.readiness.ignore`.
   ignorable: true
 - code: stateful_application
+  condition: application_state
   severity: info
   summary: >-
     applications write results to topics; a promote repeats none of their work, but a failover does, so outputs can have
@@ -1331,12 +1457,14 @@
     result. It is not exactly-once, whatever the `processing.guarantee`. See [Move applications](../guides/applications.md).
   ignorable: true
 - code: streams_state_invalid
+  condition: application_state
   severity: info
   summary: the local state of Kafka Streams applications may not match the changelog topics on the new cluster
   remedy: Delete the local state directory of every instance, at both sites, before you start the application.
   details: >-
     An instance that keeps its directory can skip updates, and logs no error.
 - code: connect_cluster
+  condition: application_state
   severity: info
   summary: after a failover, the source connectors of Kafka Connect can resume after records that were not mirrored
   remedy: >-
@@ -1346,6 +1474,7 @@
     See [Move applications](../guides/applications.md).
   ignorable: true
 - code: connector_uses_source
+  condition: application_state
   severity: info
   summary: connectors have their own Kafka address, and may still use the old cluster after a promote or a failover
   remedy: >-
@@ -1359,6 +1488,7 @@
     [Move applications](../guides/applications.md#change-connectors-that-contain-the-sources-address).
   ignorable: true
 - code: offset_metadata_dropped
+  condition: application_state
   severity: info
   summary: consumer groups store metadata with their offsets, and would start on the target without it
   remedy: >-
@@ -1367,6 +1497,7 @@
     `offset_metadata_dropped:GROUP` to `route.readiness.ignore` for its groups.
   ignorable: true
 - code: group_repeats_records
+  condition: group_repeats_records
   severity: info
   summary: consumer groups would read some records again
   remedy: >-
@@ -1390,12 +1521,14 @@
       Save the records of the gap with `causeway gaps export FILE --route ROUTE`, and then run
       `causeway gaps accept --route ROUTE`. The group then skips the gap, and repeats nothing.
 - code: group_reads_other_topics
+  condition: dependency_not_mirrored
   severity: info
   summary: consumer groups also read topics that this route does not mirror, or that are copy-only
   remedy: >-
     Give these topics a standby too, or add the groups to `route.readiness.ignore`.
   ignorable: true
 - code: fence_unavailable
+  condition: maintenance_needed
   severity: info
   summary: a cutover cannot block late writes of a frozen worker
   remedy: >-
@@ -1412,6 +1545,7 @@
       remedy: >-
         Make sure that these processes have exited before applications write to {target}.
 - code: unclean_election_enabled
+  condition: maintenance_needed
   severity: info
   summary: topics on {target} have unclean.leader.election.enable=true
   remedy: >-
@@ -1427,6 +1561,7 @@
   ignorable: true
   of_topics: true
 - code: config_differs
+  condition: config_differs
   severity: info
   summary: topic configs differ
   remedy: >-
@@ -1442,6 +1577,7 @@
       remedy: >-
         Apply them manually.
 - code: prefix_not_released
+  condition: acl_not_on_target
   severity: info
   summary: applications cannot create topics under the prefix of an ACL after the cutover
   remedy: >-
@@ -1449,18 +1585,21 @@
     create no topics, add the ACL to `route.readiness.ignore`.
   ignorable: true
 - code: access_not_restricted
+  condition: acl_not_on_target
   severity: info
   summary: the target allows access that the source denies
   remedy: >-
     Enable an authorizer on the target and create the DENY ACLs there, or add the items to `route.readiness.ignore`.
   ignorable: true
 - code: quota_missing
+  condition: config_differs
   severity: info
   summary: the target lacks client quotas
   remedy: >-
     Set the quotas on the target with `kafka-configs.sh`, or add them to `route.readiness.ignore`.
   ignorable: true
 - code: copies_not_purged
+  condition: application_state
   severity: info
   summary: the copies of repartition topics are not purged, so they grow without a limit
   remedy: >-
@@ -1472,6 +1611,7 @@
 
 # Blockers and warnings that only the plan of a cutover has. A plan also uses some of the codes above.
 - code: source_still_written
+  condition: clients_active
   severity: warning
   summary: producers still write to {source}
   remedy: >-
@@ -1483,6 +1623,7 @@
         have stayed on {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE` instead, which keeps the records of
         {source}.
 - code: lagging
+  condition: lagging
   severity: warning
   summary: partitions are lagging
   remedy: >-
@@ -1495,6 +1636,7 @@
       remedy: >-
         The gateways pause their clients only for a fixed time, so retry when the mirror has less load.
 - code: open_transaction
+  condition: open_transaction
   severity: warning
   summary: source partitions have an open transaction
   remedy: >-
@@ -1507,6 +1649,7 @@
       within a second, and fences its producer. The mirror needs the ACL Write on the transactional ID for that. A
       transaction without a mirrored partition is not aborted, and a group with offsets in it may repeat records.
 - code: transactions_unknown
+  condition: open_transaction
   severity: warning
   summary: the switch can miss an open transaction that has no record yet
   remedy: >-
@@ -1514,6 +1657,7 @@
     or later, and the mirror needs the ACL Describe on the transactional IDs of the clients. The abort markers of a missed
     transaction arrive after the switch, and shift the offsets of the reverse direction.
 - code: source_reachable
+  condition: request_refused
   severity: warning
   summary: the source is reachable
   remedy: >-
@@ -1521,6 +1665,7 @@
     source,
     first repair the leader's connection, or stop the leader so that another process leads.
 - code: topic_recreated
+  condition: records_lost
   severity: error
   summary: topics were deleted or recreated, so their recorded offsets are invalid
   remedy: >-
@@ -1544,6 +1689,7 @@
       If the applications use these topics on {target}, run `causeway failback --topics TOPIC --route ROUTE`. After the undo,
       their copies stay on {target}, and are not mirrored.
 - code: log_truncated
+  condition: records_lost
   severity: error
   summary: logs end before their recorded offsets
   remedy: >-
@@ -1555,6 +1701,7 @@
       remedy: >-
         They cannot be copied.
 - code: destination_required
+  condition: request_refused
   severity: error
   summary: topics have moved to {target}, so the command must name its destination
   remedy: >-
@@ -1569,6 +1716,7 @@
     partly_mirrored_back: >-
       To move the topics to {source}, run `{to_source}`. To move the other topics to {target}, run `{to_target}`.
 - code: not_mirrored_back
+  condition: request_refused
   severity: error
   summary: topics are active on {target}, and are not mirrored to {source}
   remedy: >-
@@ -1579,6 +1727,7 @@
   cases:
     rebuilding: Run `causeway failback --rebuild --topics TOPIC --route ROUTE`, and repeat the command.
 - code: active_cluster_unknown
+  condition: request_refused
   severity: error
   summary: the active cluster of topics is unknown
   remedy: >-
@@ -1593,6 +1742,7 @@
       remedy: >-
         None, unless a later cutover has moved the clients to {source}. Retire nothing in that case, and repair {source}.
 - code: copy_only
+  condition: copy_only
   severity: info
   summary: topics are copy-only, so they have no readiness and no cutover
   remedy: >-
@@ -1615,6 +1765,7 @@
         Copying resumes when {source} returns. To prevent that, run `causeway topics remove TOPIC --route ROUTE`.
 
 - code: topics_omitted
+  condition: topic_not_mirrored
   severity: warning
   summary: the cutover omits the selected topics that are not mirrored to {target}
   remedy: >-
@@ -1624,6 +1775,7 @@
     A failover does not depend on the other direction of the route, which keeps its state on the lost cluster. The topics
     that this direction was mirroring are on the destination already, and their clients can continue.
 - code: not_promoted
+  condition: request_refused
   severity: error
   summary: topics are not promoted
   remedy: >-
@@ -1642,6 +1794,7 @@
   cases:
     still_mirrored: First move these topics with `causeway failover --to TARGET --route ROUTE`.
 - code: failback_impossible
+  condition: request_refused
   severity: error
   summary: the topics cannot be mirrored from {target} to {source}
   remedy: >-
@@ -1666,6 +1819,7 @@
         `causeway cutovers undo --route ROUTE` resumes mirroring to {target}, and
         `causeway cutovers retire --route ROUTE` makes the move final.
 - code: rebuild_impossible
+  condition: request_refused
   severity: error
   summary: the topics cannot be rebuilt on {standby}
   remedy: >-
@@ -1678,12 +1832,14 @@
       If a topic was deleted on purpose, run `causeway topics remove TOPIC --route ROUTE`, which keeps its copy on
       {standby}. Otherwise name only the other topics.
 - code: standby_in_use
+  condition: clients_active
   severity: error
   summary: consumer groups or other routes read topics that the rebuild deletes on {standby}
   remedy: >-
     Stop the members on {standby}. A member that has crashed expires after its session timeout. Another route would see
     a recreated source topic, so its copy needs a rebuild afterwards too.
 - code: already_done
+  condition: side_effect
   severity: warning
   summary: topics are skipped, because this cutover is already done for them
   remedy: >-
@@ -1694,11 +1850,13 @@
       remedy: >-
         To make {source} their standby, run `causeway failback --topics TOPIC --route ROUTE`.
 - code: group_active_on_source
+  condition: clients_active
   severity: warning
   summary: consumer groups are still reading the source
   remedy: >-
     Stop the consumers or let them catch up. Otherwise they read some records again on the target.
 - code: gateway_bypassed
+  condition: clients_active
   severity: warning
   summary: producers may write to {source} without a gateway, and would then not move
   remedy: >-
@@ -1707,6 +1865,7 @@
     The check uses record timestamps, and cannot distinguish two producers without idempotence. A broker that needs
     seconds to store a write can also cause this finding while the clients are paused; retry the switch in that case.
 - code: topic_not_moved
+  condition: dependency_not_mirrored
   severity: info
   summary: clients of gateways use topics that have no standby with the same name and partitions
   remedy: >-
@@ -1720,6 +1879,7 @@
   ignorable: true
   of_topics: true
 - code: protocol_unsupported
+  condition: gateway_not_ready
   severity: info
   summary: the standby lacks request versions or SASL mechanisms that clients of gateways use
   remedy: >-
@@ -1728,6 +1888,7 @@
     that has the same mechanisms.
   ignorable: true
 - code: client_list_incomplete
+  condition: gateway_not_ready
   severity: info
   summary: the list of the gateways' clients may be incomplete
   remedy: >-
@@ -1736,12 +1897,14 @@
     A gateway learns of a client from the responses of the active cluster, and keeps its list only in memory. After a
     start or a switch, the condition ends within 20 seconds.
 - code: application_split
+  condition: dependency_not_mirrored
   severity: warning
   summary: the cutover has only some of the topics of applications that read and write
   remedy: >-
     Add the other topics to `--topics`, or resolve the finding that delays them. An application that moves without them
     writes to topics that are still mirrored.
 - code: connector_ahead
+  condition: application_state
   severity: warning
   summary: source connectors have stored offsets after records that may not have been mirrored
   remedy: >-
@@ -1753,6 +1916,7 @@
     cutover:
       summary: source connector {name} may be ahead of the mirrored records
 - code: groups_not_checked
+  condition: status_unknown
   severity: warning
   summary: group sync has not finished a round in time, so it is unknown whether consumer groups skip or repeat records
   remedy: >-
@@ -1765,39 +1929,46 @@
     coordinator that hangs, and a client that has created very many groups. Exclude those groups in
     `route.sync.groups.exclude`, and restrict the client's group ACLs.
 - code: group_sync_off
+  condition: group_not_selected
   severity: warning
   summary: consumer group sync is off, so no group gets offsets on the target
   remedy: >-
     Set `route.sync.groups.include` (`--groups`).
 - code: no_writer
+  condition: acl_not_on_target
   severity: warning
   summary: no ACL on the target allows an application to write
   remedy: >-
     Grant `Write` to the producers on the target, and delete the DENY ACLs that override it there. Producers that are
     super users need no ACL.
 - code: access_restored
+  condition: side_effect
   severity: warning
   summary: the cutover grants access that was revoked on the source in the last 24 hours
   remedy: >-
     If the access was revoked to stop the clients for the cutover, do nothing. Otherwise revoke it on the target after
     the cutover.
 - code: access_revoked
+  condition: acl_not_on_target
   severity: warning
   summary: the cutover does not grant access that was revoked on the source in the last 24 hours
   remedy: >-
     If the access was revoked only to stop these clients for the cutover, grant it on the target. Otherwise do nothing.
 - code: extra_access
+  condition: side_effect
   severity: warning
   summary: the target's own ACLs allow access that a principal does not have on the source
   remedy: >-
     If the principal's access was revoked on the source, revoke it on the target too. Causeway deletes only the ACLs
     that it has created.
 - code: promotion_not_marked
+  condition: maintenance_needed
   severity: warning
   summary: only the mirror's state records this promotion, so the topics could be mirrored again if that state is lost
   remedy: >-
     Run `causeway backup` now. If the message names an ACL, grant it. The leader retries every ten minutes.
 - code: target_written
+  condition: stranded_records
   severity: error
   summary: applications have written to {target} since the cutover
   remedy: >-
@@ -1807,11 +1978,13 @@
     have moved, run `causeway failback --route ROUTE`. That keeps the records of {target}, and does not mirror those that only
     {source} has.
 - code: cutover_offsets_inexact
+  condition: request_refused
   severity: error
   summary: the logs no longer show where the mirrored records end, so some records may be copied a second time
   remedy: >-
     `causeway failback --rebuild --topics TOPIC --route ROUTE` copies the topics in full, without duplicates.
 - code: topic_created_on_target
+  condition: side_effect
   severity: warning
   summary: topics that match the route's patterns were created on {target} after the cutover, so they are copied to {source} too
   remedy: >-
@@ -1822,12 +1995,14 @@
       remedy: >-
         If applications have created them since the cutover, run `causeway failback --route ROUTE`, which copies them.
 - code: stored_offsets_ahead
+  condition: offsets_differ
   severity: warning
   summary: offsets that applications have stored outside Kafka may be ahead of the mirrored records
   remedy: >-
     Before such an application starts on the target, lower each stored offset that is higher than the given offset of its
     partition. New records get the higher offsets, so the application would skip them.
 - code: topic_rebuilt
+  condition: side_effect
   severity: warning
   summary: topics are deleted on {standby} with their committed offsets, and are copied from {active} in full
   remedy: >-
@@ -1840,6 +2015,7 @@
     If you accept the codes of its reasons, the topic continues at its cutover offsets instead. That is not possible if
     the old source has lost the topic.
 - code: only_copy
+  condition: stranded_records
   severity: error
   summary: the rebuild deletes records that {active} lacks or is about to delete
   remedy: >-
@@ -1864,11 +2040,13 @@
   cases:
     exported: The command saves them to {file} first.
 - code: comparing_records
+  condition: status_unknown
   severity: warning
   summary: the records of the two clusters are still being compared
   remedy: >-
     Wait, or repeat the dry run to see the result. The comparison reads the topics on both clusters in full.
 - code: topic_settings_lost
+  condition: request_refused
   severity: error
   summary: the rebuild cannot create topics again with their own settings
   remedy: >-
@@ -1876,11 +2054,13 @@
     any records that you need, and delete the topic again.
     If you accept this blocker, the topics may get other partitions, replication factors and configs.
 - code: partitions_added
+  condition: side_effect
   severity: warning
   summary: mirroring back adds partitions to topics, which cannot be undone
   remedy: >-
     None. Producers may then choose other partitions for their keys than they did on this cluster before.
 - code: records_missing
+  condition: stranded_records
   severity: warning
   summary: the target may lack records
   remedy: >-
@@ -1888,28 +2068,33 @@
 
 # Findings of a failover, a failback, an undo or a rebuild.
 - code: source_replaced
+  condition: request_refused
   severity: error
   summary: another cluster is at the address of {source}
   remedy: >-
     Correct its address. If {source} was replaced, `causeway failback --rebuild --topics TOPIC --route ROUTE` copies the
     topics to the new cluster.
 - code: other_route_not_moved
+  condition: side_effect
   severity: warning
   summary: route {name} also mirrors from {source}, and is not part of this failover
   remedy: >-
     To move its clients too, run `causeway failover --to TARGET --route ROUTE`.
 - code: spill_not_written
+  condition: stranded_records
   severity: warning
   summary: partitions are not running, so the records in their spill files are not written to {target}
   remedy: >-
     Resume the paused partitions. Otherwise keep `worker.spill.dir`, because it may have the only copy of these records.
 - code: fillers_readable
+  condition: side_effect
   severity: warning
   summary: "consumers on {target} can read the temporary records that preserve the offsets (filler records)"
   remedy: >-
     Save the records that you need from these partitions on {target}, add `delete` to the topic's `cleanup.policy`
     temporarily with `retention.ms=-1`, and delete the records before the given offset with `kafka-delete-records.sh`.
 - code: fillers_between_records
+  condition: side_effect
   severity: warning
   summary: >-
     an incomplete copy on {target} has temporary records that preserve the offsets (filler records), or could not be
@@ -1923,21 +2108,25 @@
     topic's `cleanup.policy` temporarily with `retention.ms=-1`, and delete the records before the given offset with
     `kafka-delete-records.sh`.
 - code: logs_not_compared
+  condition: status_unknown
   severity: warning
   summary: the logs of {source} and {target} cannot be compared
   remedy: >-
     Fix the cause that the message names.
 - code: cutover_offsets_rewound
+  condition: records_lost
   severity: error
   summary: a cluster has lost mirrored records, so the cutover offsets are earlier than recorded
   remedy: >-
     None. The records after these offsets are copied, or are listed by `causeway gaps list`.
 - code: already_mirrored_back
+  condition: request_refused
   severity: error
   summary: the route mirrors the topics from {target} to {source} already
   remedy: >-
     `causeway failback --rebuild --topics TOPIC --route ROUTE` replaces that copy.
 - code: opposite_state_missing
+  condition: state_unavailable
   severity: error
   summary: topics were failed back, but the state of the direction from {target} to {source} was not found
   remedy: >-
@@ -1945,50 +2134,59 @@
     `causeway failback --rebuild --topics TOPIC --route ROUTE`. If it is no longer needed, run
     `causeway cutovers retire --topics TOPIC --route ROUTE`.
 - code: partitions_missing
+  condition: config_differs
   severity: warning
   summary: topics need more partitions on {source}, and the route does not add any
   remedy: >-
     Add them. Otherwise the topics halt, or share partitions if `route.topics.partition_mismatch` is `modulo`.
 - code: markers_rejected
+  condition: offsets_differ
   severity: warning
   summary: >-
     {source} rejects abort markers, so the offsets will differ after a transaction marker or another offset without a record
   remedy: >-
     Grant the mirror `ClusterAction` on {source} first.
 - code: timestamps_not_kept
+  condition: config_differs
   severity: warning
   summary: topics on the new standby may reject old records, or replace their timestamps
   remedy: >-
     Change their timestamp configs, or set `route.sync.configs.enabled`, which lifts these configs until the topics are
     promoted. `causeway sync plan` shows the configs that need a change.
 - code: standby_of_other_route
+  condition: request_refused
   severity: error
   summary: route {name} has made {target} the standby of the topics
   remedy: >-
     First move their clients back to {target} with `causeway promote --reverse --to TARGET --route ROUTE`.
 - code: stranded_unrecoverable
+  condition: records_lost
   severity: warning
   summary: the records that {source} had not mirrored are lost
   remedy: >-
     None. Their topic no longer exists.
 - code: copies_may_expire
+  condition: side_effect
   severity: warning
   summary: "{active} has the only copy until the rebuild has caught up, and may delete records earlier than {standby}"
   remedy: >-
     If that can happen during the copy, raise these configs on {active} for that time. If the configs cannot be read,
     fix the cause that the message names.
 - code: compaction_assumed
+  condition: side_effect
   severity: warning
   summary: the rebuild deletes mirrored records that {active} no longer has, and assumes that compaction has removed them
   remedy: >-
     Do nothing, unless one of the clusters has lost records, for example in an unclean leader election. In that case, save
     the topic on {standby} with a consumer before the rebuild, because an export omits these records.
 - code: topic_not_deleted
+  condition: request_refused
   severity: warning
   summary: "{standby} cannot delete topics"
   remedy: >-
     Fix the cause that the message names.
 - code: written_during_rebuild
+  condition: stranded_records
   severity: error
   summary: producers have written to {standby} since the topics were deleted
   remedy: >-
@@ -2000,6 +2198,7 @@
 
 # Warnings of a cutover about the schema registries.
 - code: registry_shared
+  condition: side_effect
   severity: warning
   summary: applications on both clusters will share the schemas, and only one registry can assign their IDs
   remedy: >-
@@ -2012,18 +2211,21 @@
         The registry of {target} rejects new schemas until the last topic has moved. If the registry of {source} is lost too,
         repeat the failover without `--topics`, and then for each other route that uses the registry.
 - code: registry_clients_not_moved
+  condition: side_effect
   severity: warning
   summary: gateways do not move the clients of the schema registry
   remedy: >-
     Point `schema.registry.url` or its DNS name to the registry that the message names. A schema that a client still
     registers in the other registry is rejected, or is not copied.
 - code: registry_has_other_subjects
+  condition: side_effect
   severity: warning
   summary: the schema registry of {source} becomes a standby, and will also reject new schemas for subjects of other topics
   remedy: >-
     If applications still register these subjects there, mirror their topics too, or first remove `schema_registry` from the
     configuration.
 - code: schemas_only_on_source
+  condition: schemas_not_synced
   severity: warning
   summary: the schema registry of {source} has schemas that the registry of {target} lacks
   remedy: >-
@@ -2032,38 +2234,45 @@
 
 # Findings about the clients of gateways.
 - code: group_bypasses_gateway
+  condition: clients_active
   severity: warning
   summary: group members on {source} are not connected to a gateway
   remedy: >-
     Connect them to a gateway, or stop them. A member that has crashed expires after its session timeout. A member that
     stays also causes the blocker `group_keeps_partitions` while the other clients are paused.
 - code: group_keeps_partitions
+  condition: clients_active
   severity: warning
   summary: group members have not released their partitions
   remedy: >-
     Check that they use a gateway, and that they poll.
 - code: group_not_handed_off
+  condition: clients_active
   severity: warning
   summary: share groups and streams groups (KIP-1071) cannot be moved
   remedy: >-
     Stop their members during the cutover.
 - code: group_active_on_target
+  condition: clients_active
   severity: warning
   summary: consumer groups have members on {target}
   remedy: >-
     Stop those members. The members from before the previous switch expire after their session timeout.
 - code: too_many_producers
+  condition: clients_active
   severity: warning
   summary: topics have too many producer IDs, so a batch that is retried after the switch can be stored twice
   remedy: >-
     A switch recognizes the retries of 50,000 pairs of a producer ID and a partition. To avoid duplicates, stop the producers
     of these topics during the switch. `kafka-transactions.sh describe-producers` lists the IDs.
 - code: producer_without_acks
+  condition: clients_active
   severity: warning
   summary: producers with acks=0 lose the records that they send while the gateways pause their clients
   remedy: >-
     Stop them, or set acks=all.
 - code: topic_used_by_gateway
+  condition: clients_active
   severity: warning
   summary: clients of gateways use the topics, and they move only with all topics
   remedy: >-
@@ -2076,11 +2285,13 @@
         Run `causeway failback --route ROUTE`, and then `causeway promote --reverse --to SOURCE --route ROUTE`.
         That does not copy the records that only {source} has. To keep them, remove the gateways, and repeat the undo.
 - code: topic_used_by_other_gateway
+  condition: clients_active
   severity: warning
   summary: clients use the topics through the gateways of route {name}, which do not move
   remedy: >-
     Stop these clients, or connect them to a gateway of this route.
 - code: gateway_clients_unknown
+  condition: gateway_not_ready
   severity: warning
   summary: gateways that do not move may have unknown clients that use the topics
   remedy: >-
@@ -2088,17 +2299,20 @@
     partition is unavailable. Retry in 15 seconds, or make sure that no client of these gateways uses the topics.
     To move the gateways of this route, omit `--topics`.
 - code: gateway_unverified
+  condition: gateway_not_ready
   severity: warning
   summary: gateways cannot read the cluster ID of the standby, because it requires SASL
   remedy: >-
     Check their `--upstream` and `--target-upstream`.
 - code: gateway_id_shared
+  condition: gateway_not_ready
   severity: warning
   summary: several gateways have the same ID, so their restarts cannot be recognized
   remedy: >-
     Give each gateway its own host name or `--listen` port. If you do not know an instance in `causeway gateways list`,
     replace the gateways' token.
 - code: gateway_missing
+  condition: gateway_not_ready
   severity: warning
   summary: the cutover does not wait for gateways that may still forward to the old cluster
   remedy: >-
@@ -2107,6 +2321,7 @@
 
 # Facts that need no action.
 - code: promoted
+  condition: promoted
   severity: info
   summary: topics are promoted, and have no standby
   remedy: >-
@@ -2115,6 +2330,7 @@
   state: promoted
   explains: [promoted, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
 - code: retired
+  condition: promoted
   severity: info
   summary: the move to the target is final
   remedy: >-
@@ -2123,6 +2339,7 @@
   explains: [retired, source_unreachable, source_unknown, source_broker_unreachable, no_worker, target_unreachable,
     target_broker_unreachable, route_paused, certificate_expiring, nothing_mirrored]
 - code: failed_back
+  condition: promoted
   severity: info
   summary: the topics are mirrored in the opposite direction
   remedy: >-
@@ -2130,50 +2347,59 @@
   state: promoted
   explains: [failed_back, source_unreachable, source_unknown, source_broker_unreachable, no_worker, nothing_mirrored]
 - code: worker_view
+  condition: status_unknown
   severity: info
   summary: this is the status of one worker
   remedy: >-
     Ask a controller for the status of the whole route.
   explains: [nothing_mirrored, clusters_not_compared]
 - code: worker_without_api
+  condition: misconfigured
   severity: info
   summary: a worker serves no API, so only its checkpoints show its progress
   remedy: >-
     Start the worker with `-worker_port`. Until then, a halted partition is noticed only when its checkpoint has not
     advanced for two minutes.
 - code: topic_pattern_unmatched
+  condition: misconfigured
   severity: info
   summary: a topic pattern matches nothing
   remedy: >-
     None, if the topics do not exist yet. Otherwise correct `route.topics.include` (`--topics`), or grant Describe on the
     topics to the principal of the mirror.
 - code: group_pattern_unmatched
+  condition: misconfigured
   severity: info
   summary: a consumer group pattern matches nothing
   remedy: >-
     None, if the groups do not exist yet. Otherwise correct `route.sync.groups.include` (`--groups`), or grant Describe
     on the groups to the principal of the mirror.
 - code: state_not_durable
+  condition: maintenance_needed
   severity: info
   summary: a broker failure can lose records of the state topic
   remedy: >-
     Change the topic as the message says. If fewer replicas are intended, set `coordination.kafka.replication_factor`.
 - code: throttled
+  condition: lagging
   severity: info
   summary: a broker quota slows down the route
   remedy: >-
     Raise the quota of the mirror if the lag is too high.
 - code: offsets_aligning
+  condition: lagging
   severity: info
   summary: records wait until a hole in the offsets is filled on the target
   remedy: >-
     None. If the lag matters more than identical offsets, turn off `route.preserve_offsets`.
 - code: rate_limited
+  condition: lagging
   severity: info
   summary: a rate limit slows down partitions
   remedy: >-
     Change the limit with `causeway topics limit TOPIC --bytes-per-second RATE --route ROUTE` if the lag is too high.
 - code: records_skipped
+  condition: records_lost
   severity: info
   summary: records were skipped
   remedy: >-

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/cmdline"
@@ -50,6 +51,27 @@ func TestEveryCodeHasASummaryAndARemedy(t *testing.T) {
 	if !slices.Equal(declared, described) {
 		t.Errorf("codes.go and catalogue.yaml differ:\n%v\n%v", declared, described)
 	}
+}
+
+func TestEveryReasonBelongsToOneOfAFewConditions(t *testing.T) {
+	t.Parallel()
+	var described, used []Type
+	for _, entry := range Types() {
+		described = append(described, entry.Name)
+		require.NotEmpty(t, entry.Summary, entry.Name)
+		require.NotEmpty(t, entry.Action, entry.Name)
+	}
+	require.LessOrEqual(t, len(described), 40)
+
+	for _, entry := range Catalogue() {
+		used = append(used, entry.Type)
+		require.Contains(t, described, entry.Type, "the condition of %s", entry.Code)
+		if slices.Contains(described, Type(entry.Code)) {
+			require.EqualValues(t, entry.Code, entry.Type, "a reason has the name of another condition")
+		}
+	}
+	slices.Sort(used)
+	require.ElementsMatch(t, described, slices.Compact(used))
 }
 
 func TestAnUnknownCodeIsAnError(t *testing.T) {

@@ -27,9 +27,6 @@ const (
 	ScopeResource   Scope = "resource"  // the subjects are other things, such as ACLs, users or quotas
 )
 
-// Type is one of a short, stable list of conditions. Alerts, route.readiness.ignore and the runbook use it.
-type Type string
-
 // Condition is a problem, or a fact that an operator should know. A component reports one condition for each subject,
 // and [Group] combines the conditions that have the same code.
 type Condition struct {
@@ -63,12 +60,13 @@ const MaxSubjects = 100
 
 // OfRoute returns a condition of the whole route.
 func (c Code) OfRoute(message string) Condition {
-	return Condition{Code: c, Severity: c.Entry().Severity, Scope: ScopeRoute, Message: message}
+	return Condition{Type: c.Type(), Code: c, Severity: c.Entry().Severity, Scope: ScopeRoute, Message: message}
 }
 
 // Of returns a condition of one subject.
 func (c Code) Of(scope Scope, subject, message string) Condition {
 	return Condition{
+		Type:     c.Type(),
 		Code:     c,
 		Severity: c.Entry().Severity,
 		Scope:    scope,
@@ -141,7 +139,8 @@ func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Cond
 		at := slices.IndexFunc(grouped, func(g Condition) bool { return g.Code == c.Code && g.Scope == c.Scope })
 		if at < 0 {
 			at = len(grouped)
-			grouped = append(grouped, Condition{Code: c.Code, Severity: c.Code.Entry().Severity, Scope: c.Scope})
+			grouped = append(grouped, c.Code.OfRoute(""))
+			grouped[at].Scope = c.Scope
 		}
 		grouped[at].add(c)
 	}

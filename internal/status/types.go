@@ -1,0 +1,46 @@
+package status
+
+import (
+	_ "embed"
+	"sync"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Type is one of a short, stable list of conditions. Alerts, route.readiness.ignore and the runbook use it.
+type Type string
+
+// Type returns the condition of which the code is a reason.
+func (c Code) Type() Type { return c.Entry().Type }
+
+// TypeEntry describes a condition. Its texts are whole sentences in Markdown.
+type TypeEntry struct {
+	Name    Type   `yaml:"name"`
+	Summary string `yaml:"summary"`
+	Action  string `yaml:"action"` // what the operator must do
+}
+
+// Chapter is a part of the runbook.
+type Chapter struct {
+	Title      string      `yaml:"title"`
+	Conditions []TypeEntry `yaml:"conditions"`
+}
+
+//go:embed conditions.yaml
+var conditionsText []byte
+
+//nolint:gochecknoglobals // a cache of the embedded file, which never changes
+var chapters = sync.OnceValue(func() (all []Chapter) {
+	if err := yaml.Unmarshal(conditionsText, &all); err != nil {
+		panic(err) // the tests of this package read the file
+	}
+	return all
+})
+
+// Types returns all conditions, in the order of the runbook.
+func Types() (all []TypeEntry) {
+	for _, chapter := range chapters() {
+		all = append(all, chapter.Conditions...)
+	}
+	return all
+}
