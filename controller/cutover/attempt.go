@@ -105,13 +105,13 @@ func (a *attempt) addTopic(name string, topic observe.Topic) {
 }
 
 // addGroups adds the groups that read some topics to the report. See observe.GroupsIn for the arguments.
-func (a *attempt) addGroups(synced *groupsync.Status, selected func(topic string) bool, needsSource bool) {
+func (a *attempt) addGroups(synced *groupsync.Status, selected func(topic string) bool) {
 	noResult := synced != nil && (synced.Outdated || synced.Round.IsZero())
 	if noResult || !a.data.knowsGroups() {
 		a.data.GroupCount = groupsync.Unknown
 		return
 	}
-	a.data.addGroups(observe.GroupsIn(synced, selected, needsSource))
+	a.data.addGroups(observe.GroupsIn(synced, selected))
 	a.data.GroupCount = len(a.data.Groups)
 }
 

@@ -321,7 +321,7 @@ func (m *Manager) Compare(ctx context.Context) {
 	}
 	current.comparer.Refresh(ctx)
 
-	starting := func(group groupsync.Group) bool { return group.Problem == groupsync.NotMirroring }
+	starting := func(group groupsync.Group) bool { return group.Problem == groupsync.NotMirroring && !group.Stale() }
 	if synced := current.groups.last(); synced != nil && slices.ContainsFunc(synced.Groups, starting) {
 		_, _ = current.groups.SyncNow(ctx, groupsync.Request{}) // after an error, the previous round stays in the status
 	}

@@ -221,7 +221,7 @@ func (d *drainer) checkGroups(ctx context.Context, try *attempt) error {
 // reportGroups adds where the groups resume to the report, and updates the partition counts of the plan.
 func reportGroups(_ context.Context, try *attempt) error {
 	observed := try.undelayed()
-	try.addGroups(observed.Groups, observed.Selects, try.procedure.Move.Drained)
+	try.addGroups(observed.Groups, observed.Selects)
 	maps.Copy(try.data.Topics, observed.Topics)
 	return nil
 }

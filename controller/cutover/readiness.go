@@ -158,7 +158,7 @@ func (r *Readiness) setForecast(observed *observe.Observation, synced *groupsync
 	r.GroupSync = synced != nil
 	r.Groups = []Group{}
 	var forecast Report
-	forecast.addGroups(observe.GroupsIn(synced, observed.Selects, observed.Source.Err == nil))
+	forecast.addGroups(observe.GroupsIn(synced, observed.Selects))
 	r.Totals.setGroups(forecast.Groups)
 	for _, g := range forecast.Groups {
 		g.Partitions = nil

@@ -564,7 +564,7 @@ func (h *holder) commitDrained(ctx context.Context, try *attempt) error {
 }
 
 func (h *holder) reportCommittedDrain(ctx context.Context, try *attempt) error {
-	try.addGroups(h.groups.last(), try.Plan.Active, false)
+	try.addGroups(h.groups.last(), try.Plan.Active)
 	return h.selector.addNewTopics(ctx, try)
 }
 

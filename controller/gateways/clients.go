@@ -143,7 +143,7 @@ func GroupsInUse(
 			names = append(names, m.Group)
 		}
 	}
-	for _, g := range observe.GroupsIn(synced, selected, false) {
+	for _, g := range observe.GroupsIn(synced, selected) {
 		names = append(names, g.Group)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))

@@ -44,7 +44,7 @@ const (
 func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 	observed := clients.observed
 	found = checkSurveyed(clients.view)
-	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects, false) {
+	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
 		if clients.cutover.Drained && group.Problem == groupsync.ActiveOnTarget {
 			found.AddGroup(finding.Waits.On(status.GroupActiveOnTarget).UnlessAccepted(), group.Group, "")
 		}

@@ -291,7 +291,7 @@ func (r *rig) round() *Status {
 func (r *rig) expect(offset route.Offset, outcome any) {
 	r.t.Helper()
 	g, _ := r.round().Group("billing")
-	require.EqualValues(r.t, outcome, cmp.Or(string(g.Problem), string(g.State)), g.Reason)
+	require.EqualValues(r.t, outcome, cmp.Or(string(g.SourceFailure.Problem), string(g.Problem), string(g.State)), g.Reason)
 	require.Equal(r.t, offset, r.target.offset("billing"))
 }
 

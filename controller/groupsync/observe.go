@@ -40,8 +40,9 @@ func (r *round) observe(result *Status) {
 	for i := range result.Groups {
 		g := &result.Groups[i]
 		conditions = append(conditions, g.conditions(r.cutovers.Promoted)...)
-		failing = failing || g.State == Failed && g.Problem.transient()
-		result.unsettled = result.unsettled || g.Problem == NotMirroring
+		outcome := cmp.Or(g.SourceFailure, g.Result)
+		failing = failing || outcome.State == Failed && outcome.Problem.transient()
+		result.unsettled = result.unsettled || outcome.Problem == NotMirroring
 	}
 
 	for _, pattern := range term.unmatched {
@@ -95,8 +96,8 @@ func (g *Group) conditions(promoted map[string]bool) (conditions []status.Condit
 
 // failure returns an error of group sync itself, which makes the route unhealthy, or "".
 func (g *Group) failure(promoted map[string]bool) string {
-	if g.Stale {
-		return g.Reason
+	if g.Stale() {
+		return g.SourceFailure.Reason
 	}
 	own := []Problem{TargetUnavailable, CheckpointsUnavailable, Unauthorized, OtherRoute}
 	for i := range g.Partitions {

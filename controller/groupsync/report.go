@@ -1,6 +1,7 @@
 package groupsync
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -41,8 +42,8 @@ func (r *round) publish() *Status {
 			remembered.current = r.start
 			continue
 		}
-		if group.State == Failed {
-			r.metrics.failures.WithLabelValues(string(group.Problem)).Inc()
+		if failed := cmp.Or(group.SourceFailure, group.Result); failed.State == Failed {
+			r.metrics.failures.WithLabelValues(string(failed.Problem)).Inc()
 		} else {
 			remembered.current = r.start
 		}
@@ -97,9 +98,8 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	}
 	problems := map[Problem]Result{}
 	if _, err := r.source.group(name); err != nil {
-		group.Result = failure(SourceUnavailable, err)
-		group.Stale = true
-		problems[group.Problem] = group.Result
+		group.SourceFailure = failure(SourceUnavailable, err)
+		problems[group.SourceFailure.Problem] = group.SourceFailure
 	}
 	group.summarize()
 	for i := range rows {

@@ -52,10 +52,10 @@ type Risk struct {
 // Risks classifies a group. It is the only rule for the status and for all cutovers. The result has one entry for each
 // kind of risk.
 func (g *Group) Risks() (all []Risk) {
-	if g.Stale {
+	if g.Stale() {
 		unread := len(g.Partitions) == 0
 		risk := Risk{Code: status.GroupNotSynced, Cause: CauseSource, MaySkip: unread, Routine: !unread}
-		risk.Detail = "cannot be read on the source: " + g.Reason
+		risk.Detail = "cannot be read on the source: " + g.SourceFailure.Reason
 		all = append(all, risk)
 	}
 	for i := range g.Partitions {
@@ -65,7 +65,7 @@ func (g *Group) Risks() (all []Risk) {
 		}
 	}
 	repeats := slices.ContainsFunc(all, func(risk Risk) bool { return risk.Code == status.GroupRepeatsRecords })
-	if g.Held != "" && !repeats && !g.Stale {
+	if g.Held != "" && !repeats && !g.Stale() {
 		all = append(all, Risk{Code: status.GroupRepeatsRecords, Cause: CauseLag, Routine: true, Detail: "waits: " + g.Held})
 	}
 	return all

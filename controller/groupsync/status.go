@@ -140,17 +140,30 @@ type Group struct {
 	// Partitions is sorted. The API omits it from lists.
 	Partitions []Partition `json:"partitions,omitempty"`
 
-	Stale bool   `json:"-"` // the source offsets are those of an earlier round
-	Held  string `json:"-"` // why the latest commit of the group is not synced yet; empty if it is
+	// SourceFailure is why the round could not read the group on the source. It is zero if the round has read the group.
+	SourceFailure Result `json:"source_failure,omitzero"`
+	// Held is why the latest commit of the group is not synced yet. It is empty if the commit is synced.
+	Held string `json:"-"`
 
 	application application
 }
 
-// summarize sets the fields that follow from the partitions. It keeps a result that is worse than theirs.
+// Stale reports whether the source offsets are those of an earlier round.
+func (g *Group) Stale() bool { return g.SourceFailure.State != "" }
+
+// Synced reports whether the round has read the group on the source, and has synced all that it should.
+func (g *Group) Synced() bool { return !g.Stale() && (g.Problem == "" || g.Problem.Expected()) }
+
+// summarize sets the fields that follow from the partitions. An outage of the source does not fail a group with known
+// offsets, because the group can resume from them on the target.
 func (g *Group) summarize() {
 	g.Topics = []string{}
 	g.PartitionCount = len(g.Partitions)
-	if g.Stale && len(g.Partitions) == 0 {
+	if g.SourceFailure.Problem != SourceUnavailable {
+		g.Result = g.SourceFailure
+	}
+	if g.Stale() && len(g.Partitions) == 0 {
+		g.Result = g.SourceFailure
 		g.Effect = UnknownEffect()
 	}
 	for i := range g.Partitions {
@@ -176,8 +189,8 @@ func (g *Group) summarize() {
 
 // In returns the status of the group in the selected source topics, and false if the group does not read them. The result
 // omits the copy-only topics. It has the partitions of the copies of target topics, because they move with the group and no
-// cutover can select them. Its state is that of the worst partition, even if the group is Stale. A group whose offsets have
-// never been read is returned unchanged, because it may read any topic. The partitions of the result must not be changed.
+// cutover can select them. A group whose offsets have never been read is returned unchanged, because it may read any topic.
+// The partitions of the result must not be changed.
 func (g *Group) In(selected func(topic string) bool) (Group, bool) {
 	if len(g.Partitions) == 0 {
 		return *g, true
@@ -191,7 +204,7 @@ func (g *Group) In(selected func(topic string) bool) (Group, bool) {
 	omitted := func(row Partition) bool { return !moves(row) }
 
 	// The rows are shared if possible. Clients decide how many there are, and every verdict calls In for all groups.
-	part := Group{Group: g.Group, Stale: g.Stale, Held: g.Held, Partitions: slices.Clip(g.Partitions)}
+	part := Group{Group: g.Group, SourceFailure: g.SourceFailure, Held: g.Held, Partitions: slices.Clip(g.Partitions)}
 	if slices.ContainsFunc(g.Partitions, omitted) {
 		part.Partitions = slices.DeleteFunc(slices.Clone(g.Partitions), omitted)
 	}

@@ -381,3 +381,19 @@ func TestCommitBeyondTheLogEndMaySkipOnlyWithoutASyncedOffset(t *testing.T) {
 		}
 	}
 }
+
+// The list of groups shows the whole group, and a cutover shows the result of In.
+func TestGroupHasOneStateWhileItCannotBeReadOnTheSource(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[error]State{errDown: Earlier, kerr.GroupAuthorizationFailed: Failed} {
+		r := newRig(t)
+		r.expect(50, Exact)
+		r.source.err = cause
+
+		listed, _ := r.round().Group("billing")
+		moved, _ := listed.In(func(string) bool { return true })
+		require.Equal(t, want, listed.State, cause)
+		require.Equal(t, listed.Result, moved.Result, cause)
+		require.False(t, listed.Synced(), cause)
+	}
+}

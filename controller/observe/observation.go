@@ -288,14 +288,10 @@ func Sending(p *status.Partition) bool {
 	return p.State == status.StateMirroring || p.State == status.StateDegraded && p.Acked >= 0
 }
 
-// GroupsIn returns the parts of the groups that concern some topics. synced is nil if group sync is off. If needsSource
-// is false, it is not a failure that the offsets are the last known ones.
-func GroupsIn(synced *groupsync.Status, selected func(topic string) bool, needsSource bool) (all []groupsync.Group) {
+// GroupsIn returns the parts of the groups that concern some topics. synced is nil if group sync is off.
+func GroupsIn(synced *groupsync.Status, selected func(topic string) bool) (all []groupsync.Group) {
 	for i := 0; synced != nil && i < len(synced.Groups); i++ {
 		if part, relevant := synced.Groups[i].In(selected); relevant {
-			if needsSource && part.Stale {
-				part.Result = synced.Groups[i].Result
-			}
 			all = append(all, part)
 		}
 	}

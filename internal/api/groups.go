@@ -221,7 +221,7 @@ func syncGroupInItsDirections(pair directionPair) error {
 		if err := response.decode(&group); err != nil {
 			return err
 		}
-		if !shown.succeeded() || group.Problem != "" && !group.Problem.Expected() {
+		if !shown.succeeded() || !group.Synced() {
 			shown = response
 		}
 	}

@@ -1775,7 +1775,7 @@ components:
             problems: {type: array, description: 'The failure to list the groups, and the patterns that match no group.', items: {type: string}}
     Group:
       type: object
-      description: The state, problem and reason are those of the worst partition, or describe the failure to read the group from the source.
+      description: The state, problem and reason are those of the worst partition. They are those of source_failure if no offset is known, or if an ACL is missing on the source.
       required: [group, state, problem, reason, skips, repeats, topics, partition_count, exact_count]
       properties:
         group: {type: string}
@@ -1791,6 +1791,14 @@ components:
         outputs: {type: array, description: 'The mirrored topics that the group writes. A commit is synced only after they are mirrored up to it.', items: {type: string}}
         translated_back: {type: array, description: 'The source topics that count as the copies of a two-way mirror. A commit in such a copy moves the group in the original topic.', items: {type: string}}
         partitions: {type: array, description: Absent in lists., items: {$ref: '#/components/schemas/GroupPartition'}}
+        source_failure:
+          type: object
+          description: Present if the group cannot be read on the source. Its source offsets are then the last known ones.
+          required: [state, problem, reason]
+          properties:
+            state: {$ref: '#/components/schemas/GroupState'}
+            problem: {$ref: '#/components/schemas/GroupProblem'}
+            reason: {type: string}
     GroupPartition:
       type: object
       required: [topic, partition, source_offset, target_topic, target_partition, target_offset, state, problem, reason, skips, repeats]

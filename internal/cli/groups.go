@@ -80,6 +80,9 @@ func newGroupsDescribe() *cobra.Command {
 func groupRows(out *table, g *groupsync.Group) {
 	out.row("Group:", g.Group)
 	out.row("State:", withDetail(string(g.State), g.Reason))
+	if g.Stale() && g.SourceFailure != g.Result {
+		out.row("Source:", "cannot be read: "+g.SourceFailure.Reason)
+	}
 	out.row("Effect:", cmp.Or(g.Describe(), "skips 0, repeats 0"))
 	if len(g.Outputs) > 0 {
 		out.row("Outputs:", strings.Join(g.Outputs, ", "))
@@ -127,7 +130,10 @@ func newGroupsSync() *cobra.Command {
 			}
 			result := fmt.Sprintf("%s: %s",
 				g.Group, withDetail(strings.TrimSuffix(string(g.State)+", "+g.Describe(), ", "), g.Reason))
-			if g.Problem != "" && !g.Problem.Expected() {
+			if g.Stale() {
+				return "", fmt.Errorf("failed to read group %s on the source: %s", g.Group, g.SourceFailure.Reason)
+			}
+			if !g.Synced() {
 				return "", errors.New(result)
 			}
 			return result, nil

@@ -1,6 +1,7 @@
 package faults_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/test/harness"
@@ -22,9 +24,10 @@ import (
 func awaitGroup(t *testing.T, m *harness.Process, group, state, problem string) {
 	t.Helper()
 	testkit.Await(t, func() error {
-		var reported struct{ State, Problem string }
+		var reported groupsync.Group
 		m.API().Read("/api/v1/groups/"+group, &reported)
-		if reported.State != state || reported.Problem != problem {
+		cause := cmp.Or(reported.SourceFailure.Problem, reported.Problem)
+		if string(reported.State) != state || string(cause) != problem {
 			return fmt.Errorf("group %s is %+v instead of %s %s", group, reported, state, problem)
 		}
 		return nil
@@ -219,7 +222,7 @@ func TestClampedGroupIsCorrectedWithoutSource(t *testing.T) {
 	r.src.Broker(0).Proxy().Refuse()
 	r.startSync()
 	r.dst.AwaitCommittedOffset(t, group, r.copied, 170)
-	awaitGroup(t, r.Process, group, "failed", "source_unavailable")
+	awaitGroup(t, r.Process, group, "earlier", "source_unavailable")
 }
 
 // groupSyncWithSourceBrokerDown makes one of three source brokers unreachable, and later stops it. The groups of the
@@ -260,7 +263,7 @@ func groupSyncWithSourceBrokerDown(t *testing.T, src *kafkatest.Cluster) {
 		advance(20+offset, healthy)
 	}
 	for _, group := range affected {
-		awaitGroup(t, r.Process, group, "failed", "source_unavailable")
+		awaitGroup(t, r.Process, group, "earlier", "source_unavailable")
 	}
 	awaitGroup(t, r.Process, healthy[0], "exact", "")
 	elapsed := time.Since(unreachable).Seconds()

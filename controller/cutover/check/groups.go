@@ -17,7 +17,7 @@ import (
 // result of Observer.RecordEnds, and may be nil.
 func Groups(observed *observe.Observation, ends map[route.Partition]boundary.Ending) finding.Set {
 	found := ReleasedGroups(observed, false)
-	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects, true) {
+	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
 		if stillReads(&group, observed, ends) {
 			found.AddGroup(finding.Waits.On(status.GroupActive).UnlessAccepted(), group.Group, "")
 		}
@@ -29,7 +29,7 @@ func Groups(observed *observe.Observation, ends map[route.Partition]boundary.End
 // the offsets in unfinished transactions. No Kafka API names the producer of such an offset, so a switch cannot abort it.
 func ReleasedGroups(observed *observe.Observation, leavesPending bool) finding.Set {
 	return groupRisks(observed, true, func(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
-		if leavesPending && risk.Pending && !group.Stale && group.Held == "" {
+		if leavesPending && risk.Pending && !group.Stale() && group.Held == "" {
 			return finding.Warns
 		}
 		return riskInPromote(group, risk)
@@ -55,7 +55,7 @@ func LastKnownGroups(observed *observe.Observation) finding.Set {
 func riskInPromote(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
 	temporary := []groupsync.Cause{groupsync.CauseLag, groupsync.CauseTarget, groupsync.CauseMembers}
 	switch {
-	case group.Stale || slices.Contains(temporary, risk.Cause):
+	case group.Stale() || slices.Contains(temporary, risk.Cause):
 		return finding.Waits
 	case risk.Cause == groupsync.CauseLiveMembers: // a running plan waits, because their session timeout may be longer
 		return finding.Refuses
@@ -99,7 +99,7 @@ func groupRisks(
 		found.Add(finding.Waits.On(status.GroupNotSynced).UnlessAccepted(), observed.Groups.Error)
 	}
 
-	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects, drained) {
+	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
 		var listed []finding.Rule
 		for _, risk := range group.Risks() {
 			rule := effectOf(&group, &risk).On(risk.Code)
