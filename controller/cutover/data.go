@@ -122,7 +122,7 @@ func (d planData) Context() finding.Context {
 		Source:     d.Source,
 		Target:     d.Target,
 		Reverses:   d.procedure().Reverses,
-		Patterns:   d.Patterns,
+		Command:    d.CommandFor(d.Route, d.Patterns),
 		Gateways:   d.Gateways,
 		Accepted:   d.Accept,
 		Procedures: d.procedure().Texts,

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -30,7 +31,7 @@ import (
 
 // Config configures a Manager. Start from DefaultConfig.
 type Config struct {
-	Timeout time.Duration // the default of Request.TimeoutSeconds
+	Timeout time.Duration // the default of Options.TimeoutSeconds
 	// Quiet is how long the source topics must not grow before their producers count as stopped.
 	Quiet time.Duration
 	// Poll is the minimum pause between two attempts at a step.
@@ -58,7 +59,7 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
-		Timeout:       5 * time.Minute,
+		Timeout:       cmdline.DefaultTimeout,
 		Quiet:         2 * time.Second,
 		Poll:          100 * time.Millisecond,
 		ReadTimeout:   5 * time.Second,

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -68,6 +69,10 @@ type Plan struct {
 
 	Report
 }
+
+// Command returns the command that starts the plan. Pass the name of the route in any case: the API omits --route from
+// its responses if the deployment has one route.
+func (p *Plan) Command(routeName string) cmdline.Cutover { return p.CommandFor(routeName, p.Patterns) }
 
 // Obstacles returns the sorted codes because of which the cutover of a dry run would be refused, and those for which it
 // would wait. A reachable source is no obstacle, because the dry run of a failover describes the loss of the source. Nor

@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -50,6 +51,29 @@ type Options struct {
 	Reverse bool `json:"reverse,omitempty"`
 	// Rebuild makes a Failback rebuild all its topics, and not only those that need it.
 	Rebuild bool `json:"rebuild,omitempty"`
+	// TimeoutSeconds limits the steps that change nothing; 0 means Config.Timeout.
+	TimeoutSeconds float64 `json:"timeout_seconds,omitempty"`
+}
+
+// CommandFor returns the command with these options, for the topics that some patterns select.
+func (o Options) CommandFor(routeName string, patterns []string) cmdline.Cutover {
+	command := cmdline.Cutover{
+		Kind:     string(o.Kind),
+		To:       o.To,
+		Reverse:  o.Reverse,
+		Rebuild:  o.Rebuild,
+		Patterns: patterns,
+		Timeout:  o.timeout(),
+		Route:    routeName,
+	}
+	for _, accepted := range o.Accept {
+		command.Accept = append(command.Accept, string(accepted))
+	}
+	return command
+}
+
+func (o Options) timeout() time.Duration {
+	return time.Duration(o.TimeoutSeconds * float64(time.Second))
 }
 
 // RebuildsAll reports whether the operator has requested the rebuild of all selected topics.
@@ -71,8 +95,6 @@ type Request struct {
 	// Discard lists the records that a rebuild may delete, for example because the client has exported them. The entries
 	// are from Report.UniqueRecords of a dry run. Unless it is nil, Accept covers no other record.
 	Discard []copyscan.UniqueRange `json:"discard,omitzero"`
-	// TimeoutSeconds limits the steps that change nothing; 0 means Config.Timeout.
-	TimeoutSeconds float64 `json:"timeout_seconds,omitempty"`
 	// DryRun returns the plan and changes no topic. It may find and store known gaps.
 	DryRun bool `json:"dry_run,omitempty"`
 	// ByViewer marks a dry run whose background work must not delay an operator. The API sets it.
@@ -105,7 +127,7 @@ func (r *Request) NarrowerThan(earlier, selected []string) bool {
 	return len(r.Topics) > 0 && len(earlier) > len(selected)
 }
 
-// maxTimeout limits Request.TimeoutSeconds.
+// maxTimeout limits Options.TimeoutSeconds.
 const maxTimeout = 24 * time.Hour
 
 // Validate returns a *route.InvalidError if the request is invalid for every route.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
@@ -291,7 +290,7 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 		data.GroupCount = 0
 		planned.Warnings = d.notes.List(data.Context(), finding.Warns, finding.Waits)
 	}
-	timeout := cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.leader.cfg.Timeout)
+	timeout := cmp.Or(d.req.timeout(), d.leader.cfg.Timeout)
 	if err := d.leader.engine.Start(ctx, planned, string(d.req.Kind), timeout); err != nil {
 		return Plan{}, err
 	}

@@ -48,9 +48,10 @@ type Context struct {
 	Route          string   // the name of the route, for commands whose scope names no other
 	Source, Target string   // the names of the clusters
 	Reverses       bool     // the source becomes the standby
-	Patterns       []string // of the request; they limit the commands that name no topics
 	Gateways       []string // the IDs of the gateways that the plan moves
 	Accepted       []status.Code
+	// Command is the operator's command. Its patterns limit the commands that name no topics.
+	Command cmdline.Cutover
 	// Procedures selects the texts of the catalogue; see status.Entry.TextIn.
 	Procedures []status.Procedure
 }
@@ -58,7 +59,8 @@ type Context struct {
 // Fill replaces the placeholders for the clusters in a text, and completes its commands.
 func (c Context) Fill(text string, scope cmdline.Scope) string {
 	scope.Route = cmp.Or(scope.Route, c.Route)
-	scope.Patterns = c.Patterns
+	scope.Patterns = c.Command.Patterns
+	scope.Given = c.Command
 	scope.Source = c.Source
 	scope.Target = cmp.Or(scope.Target, c.Target)
 	return scope.Complete(c.withClusters(text))

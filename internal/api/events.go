@@ -196,6 +196,6 @@ func writeEvent(w http.ResponseWriter, e *events.Counted) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(w, "id: %d\nevent: %s\ndata: %s\n\n", e.ID, e.Type, data)
+	_, err = fmt.Fprintf(w, "id: %d\nevent: %s\ndata: %s\n\n", e.ID, e.Type, withoutNeedlessRoute(w, data))
 	return err
 }

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"net/http"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -102,6 +104,21 @@ type countingWriter struct {
 	code int
 	// reserve, if set, is called with the size of a JSON response. Its error replaces that response.
 	reserve func(bytes int) error
+	// onlyRoute, if set, returns the name of the route, or "" unless the deployment is known to have only one.
+	onlyRoute func() string
+}
+
+// withoutNeedlessRoute removes --route from the commands in a JSON response, if the deployment has one route.
+func withoutNeedlessRoute(w http.ResponseWriter, text []byte) []byte {
+	counting, ok := w.(*countingWriter)
+	if !ok || counting.onlyRoute == nil || !bytes.Contains(text, []byte(" --route ")) {
+		return text
+	}
+	name := counting.onlyRoute()
+	if name == "" {
+		return text
+	}
+	return cmdline.RewriteJSON(text, func(line string) string { return cmdline.WithoutRoute(line, name) })
 }
 
 // WriteHeader records the first status and writes it.

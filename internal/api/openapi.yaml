@@ -1900,6 +1900,7 @@ components:
         target: {type: string}
         whole_route: {type: boolean, description: 'True if the plan also covers the topics that will match the patterns of the route in the future.'}
         started: {type: string, format: date-time}
+        timeout_seconds: {type: number, description: 'As in the request.'}
         deadline: {type: string, format: date-time, description: 'The end of the time limit for the steps that change nothing.'}
         finished: {type: string, format: date-time}
         topics: {type: array, items: {type: string}}

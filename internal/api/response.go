@@ -107,6 +107,7 @@ func respond(w http.ResponseWriter, code int, body any) {
 }
 
 func writeJSON(w http.ResponseWriter, code int, text []byte) {
+	text = withoutNeedlessRoute(w, text)
 	if counting, ok := w.(*countingWriter); ok && counting.reserve != nil {
 		reserve := counting.reserve
 		counting.reserve = nil

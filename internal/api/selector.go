@@ -202,6 +202,14 @@ func (s routeSelector) checkAllRoutesKnown(r *http.Request, rule selectionRule) 
 	return nil
 }
 
+// onlyRoute returns the name of the route if the deployment is known to have only one, and "" otherwise.
+func (s routeSelector) onlyRoute() string {
+	if names := namesOf(s.routes.Hosted()); len(names) == 1 && s.routes.Problem() == nil {
+		return names[0]
+	}
+	return ""
+}
+
 // selectedRoute returns the route that a request is for. It fails if the request must name a route but does not.
 func selectedRoute(r *http.Request, rule selectionRule, all []HostedRoute) (routeQuery, error) {
 	wanted, err := parseRouteQuery(r)

@@ -210,7 +210,8 @@ func isPing(r *http.Request) bool { return r.Method == http.MethodOptions && r.R
 // newExchange finds the operation of a request.
 func (s *Server) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 	r = r.WithContext(r.Context()) // a copy, because the stages replace the body
-	ex := &exchange{server: s, request: r, response: &countingWriter{ResponseWriter: w}}
+	response := &countingWriter{ResponseWriter: w, onlyRoute: s.selector.onlyRoute}
+	ex := &exchange{server: s, request: r, response: response}
 	if s.router.isNative(r) {
 		ex.op = s.router.match(r)
 	} else {

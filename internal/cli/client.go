@@ -20,6 +20,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/printable"
@@ -71,9 +72,10 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 			return withExitCode(cmd.Context(), err)
 		}
 		defer c.Close()
-		err = run(cmd.Context(), c, args)
+		given := newGivenFlags(cmd)
+		err = run(cmd.Context(), c.Completing(given.addTo), args)
 		err = showRefusal(cmd.ErrOrStderr(), err)
-		return withExitCode(cmd.Context(), err)
+		return withExitCode(cmd.Context(), given.addToError(err))
 	}
 }
 
@@ -250,6 +252,7 @@ func (v mutation) command() *cobra.Command {
 		if err != nil || done == "" {
 			return err
 		}
+		done = cmdline.Rewrite(done, c.Complete)
 		if v.severalLines {
 			return out.message(cmd.OutOrStdout(), strings.Split(done, "\n")...)
 		}

@@ -40,8 +40,6 @@ const (
 	leaderChangeTimeout = 2 * time.Minute
 	// deadlineGracePeriod is how long a command follows a plan after its deadline. A step that makes changes never times out.
 	deadlineGracePeriod = 10 * time.Second
-	// defaultCutoverTimeout is the default of --timeout.
-	defaultCutoverTimeout = 5 * time.Minute
 )
 
 // cutoverCommand is a command that starts a cutover of any kind. The plan and the progress go to stderr, and the report goes
@@ -50,6 +48,7 @@ type cutoverCommand struct {
 	prompt
 
 	request    cutover.Request
+	route      string // the value of --route
 	topics     topicPatterns
 	accept     []string
 	timeout    time.Duration
@@ -76,7 +75,8 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 		if err := command.parse(); err != nil {
 			return err
 		}
-		return command.run(ctx, mirror)
+		command.route = mirror.Route
+		return command.run(ctx, mirror.Completing(command.addOwnFlags))
 	})
 
 	command.out.flag(cmd)
@@ -116,7 +116,7 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	if kind != cutover.Rebuild {
 		command.topics.flag(set)
 	}
-	set.DurationVar(&command.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the clients and the mirror")
+	set.DurationVar(&command.timeout, "timeout", cmdline.DefaultTimeout, "how long to wait for the clients and the mirror")
 	set.StringSliceVar(&command.accept, "accept", nil,
 		"continue despite the blockers with these codes, as `CODE,...`; --dry-run shows the codes")
 	set.BoolVar(&command.request.DryRun, "dry-run", false, "print the plan and change nothing")
@@ -231,7 +231,7 @@ func (c *cutoverCommand) pinDestination(ctx context.Context, mirror *client.Clie
 func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, shown bool) error {
 	plan, err := c.start(ctx, mirror, false)
 	if rejected, ok := errors.AsType[*client.Error](err); ok {
-		return c.withAcceptingCommand(showRefusal(c.stderr, err), mirror.Route, rejected.Blockers)
+		return c.withAcceptingCommand(showRefusal(c.stderr, err), rejected.Blockers)
 	}
 	if err != nil {
 		return err
@@ -249,34 +249,55 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 	plan.Unchanged = plan.Unchanged && !c.acceptedGaps
 	report := cutoverReport{Plan: plan}
 	reportErr := c.report(&report) // also for a plan that has ended early
-	return errors.Join(c.withAcceptingCommand(c.outcome(&report.Plan), mirror.Route, plan.Blockers), reportErr)
+	return errors.Join(c.withAcceptingCommand(c.outcome(&report.Plan), plan.Blockers), reportErr)
 }
 
 // withAcceptingCommand adds the command that continues despite all blockers, if there is one. The operator can neither
 // repair nor stop a hostile client or gateway, so the remedies of the blockers may not help.
-func (c *cutoverCommand) withAcceptingCommand(err error, routeName string, blockers []finding.Finding) error {
+func (c *cutoverCommand) withAcceptingCommand(err error, blockers []finding.Finding) error {
 	if err == nil || c.request.To == "" || len(blockers) == 0 {
 		return err
 	}
-	accepted := slices.Clone(c.accept)
+	command := c.command()
 	for i := range blockers {
 		if !blockers[i].Acceptable {
 			return err
 		}
-		accepted = append(accepted, string(blockers[i].Code))
+		command = command.Accepting(string(blockers[i].Code))
 		if blockers[i].Code == status.GroupBypassesGateway { // no gateway can make such a member release its partitions
-			accepted = append(accepted, string(status.GroupKeepsPartitions))
+			command = command.Accepting(string(status.GroupKeepsPartitions))
 		}
 	}
-	slices.Sort(accepted)
+	return fmt.Errorf("%w; to accept these risks, run `%s`", err, c.addReportFlag(command.String()))
+}
 
-	line := string(c.request.Kind)
-	if c.request.Reverse {
-		line += " --reverse"
+// command returns the operator's command.
+func (c *cutoverCommand) command() cmdline.Cutover {
+	command := c.request.CommandFor(c.route, c.request.Topics).Accepting(c.accept...)
+	command.ExportFile = c.exportFile
+	return command
+}
+
+// addOwnFlags adds the flags that the server does not know to a command line that repeats the operator's command.
+func (c *cutoverCommand) addOwnFlags(line string) string {
+	if !c.command().IsRepeatedBy(line) {
+		return line
 	}
-	line += " --to " + c.request.To + " --accept " + strings.Join(slices.Compact(accepted), ",")
-	scope := cmdline.Scope{Route: routeName, Patterns: c.request.Topics}
-	return fmt.Errorf("%w; to accept these risks, run `%s`", err, scope.Line(line))
+	if c.exportFile != "" {
+		for _, accepted := range c.command().Accept { // see parse
+			line = cmdline.WithAccepted(line, accepted)
+		}
+		line = cmdline.WithFlag(line, "export-stranded", c.exportFile)
+	}
+	return c.addReportFlag(line)
+}
+
+// addReportFlag adds --report to a command line, unless that would overwrite the report of a dry run.
+func (c *cutoverCommand) addReportFlag(line string) string {
+	if c.reportFile == "" || c.request.DryRun {
+		return line
+	}
+	return cmdline.WithFlag(line, "report", c.reportFile)
 }
 
 // directionOf returns a client for the direction that the server has chosen for a plan. Its requests do not depend on
@@ -489,27 +510,13 @@ func (c *cutoverCommand) acceptsExported(code status.Code) bool {
 }
 
 // withoutExport returns the command line that gives up the records of a plan, instead of exporting them.
-func (c *cutoverCommand) withoutExport(routeName string, plan *cutover.Plan) string {
-	line := "failback"
-	scope := cmdline.Scope{Route: routeName, Patterns: c.request.Topics}
-	switch {
-	case c.request.Kind == cutover.Rebuild:
-		line = "topics rebuild " + strings.Join(plan.Topics, " ")
-	case c.request.Kind == cutover.Undo:
-		line = "cutovers undo"
-	case c.request.Rebuild:
-		line += " --rebuild"
-	}
-
-	accepted := slices.Clone(c.accept)
+func (c *cutoverCommand) withoutExport(plan *cutover.Plan) string {
+	command := c.command()
+	command.ExportFile = ""
 	for i := range plan.UniqueRecords {
-		accepted = append(accepted, string(plan.UniqueRecords[i].Code))
+		command = command.Accepting(string(plan.UniqueRecords[i].Code))
 	}
-	if len(accepted) > 0 {
-		slices.Sort(accepted)
-		line += " --accept " + strings.Join(slices.Compact(accepted), ",")
-	}
-	return scope.Line(line)
+	return c.addReportFlag(command.String())
 }
 
 // prepare does what precedes the start: the confirmation, the export, and the acceptance of the exported gaps. It reports
@@ -522,7 +529,7 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 			_, err = c.exportStranded(ctx, mirror, plan)
 		}
 		printFindings(c.stderr, "blocker", plan.Blockers)
-		return false, errors.Join(c.withAcceptingCommand(refusedBecause(plan.Blockers), mirror.Route, plan.Blockers), err)
+		return false, errors.Join(c.withAcceptingCommand(refusedBecause(plan.Blockers), plan.Blockers), err)
 	}
 
 	// The request for a plan that is running or done can still accept gaps, or end discovery.
@@ -545,7 +552,7 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 	exported, err := c.exportStranded(ctx, mirror, plan)
 	if err != nil {
 		return shown, fmt.Errorf("%w; nothing was changed. To continue without a complete export, omit --export-stranded: `%s`",
-			err, c.withoutExport(mirror.Route, plan))
+			err, c.withoutExport(plan))
 	}
 	if c.request.MayRebuild() && planned {
 		// No blocker is left, so each listed record is exported or accepted. An empty list also excludes later records.
@@ -705,12 +712,9 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 		}
 	}
 
-	cancel := "causeway cutovers cancel " + started.ID
-	if mirror.Route != "" {
-		cancel += " --route " + mirror.Route
-	}
-	fmt.Fprintf(c.stderr, "The %s continues on the server. Follow it with `causeway cutovers list`, or stop it with: %s\n",
-		started.Kind, cancel)
+	cancel := cmdline.Scope{Route: c.route}.Line("cutovers cancel " + started.ID)
+	fmt.Fprintf(c.stderr, "The %s continues on the server. Follow it with `%s`, or stop it with `%s`.\n",
+		started.Kind, mirror.Complete("causeway cutovers list"), mirror.Complete(cancel))
 	return cutover.Plan{}, ctx.Err()
 }
 

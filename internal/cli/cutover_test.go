@@ -181,7 +181,8 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 	code, stdout, stderr := f.run(t, "promote --topics a{1,2},b --timeout 90s --accept group_active_on_source,lagging --reverse --yes -o json --report "+file)
 	require.Equal(t, exitOK, code, stderr)
 	options := cutover.Options{Kind: cutover.Promote, Accept: []status.Code{status.GroupActive, status.Lagging}, Reverse: true}
-	require.Equal(t, []cutover.Request{{Options: options, Topics: []string{"a{1,2}", "b"}, TimeoutSeconds: 90}}, f.requests())
+	options.TimeoutSeconds = 90
+	require.Equal(t, []cutover.Request{{Options: options, Topics: []string{"a{1,2}", "b"}}}, f.requests())
 	saved, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.JSONEq(t, stdout, string(saved))

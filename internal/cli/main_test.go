@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -98,7 +99,11 @@ func (tr *transcript) execute(line string) string {
 	code, stdout, stderr := command(ctx, append(args, tr.flags...)...)
 
 	output := fmt.Sprintf("exit code %d\n%s", code, stdout)
-	return output + regexp.MustCompile(`(?m)^.`).ReplaceAllString(stderr, "! $0")
+	output += regexp.MustCompile(`(?m)^.`).ReplaceAllString(stderr, "! $0")
+	for flag := range slices.Chunk(tr.flags, 2) { // the printed commands repeat them
+		output = strings.ReplaceAll(output, " "+strings.Join(flag, " "), "")
+	}
+	return output
 }
 
 // withServer returns a context in which each connection of a command leads to a server, without a socket.

@@ -2,11 +2,13 @@ package cli
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -22,6 +24,25 @@ func TestCommandsInRemediesHaveTheirRequiredArguments(t *testing.T) {
 			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
 		}
 	}
+}
+
+func TestPrintedCommandsKeepTheFlagsThatTheServerDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	blocker := finding.Finding{Effect: finding.Refuses, Condition: status.Lagging.OfRoute("")}
+	blocker.Remedy = "Run `causeway failback --timeout 30m`, `causeway cutovers undo` or `causeway version`."
+	address := (&fakeCutovers{blockers: []finding.Finding{blocker}}).serve(t)
+	token := writeFile(t, "s3cret")
+	export := filepath.Join(t.TempDir(), "stranded")
+
+	_, stdout, stderr := command(t.Context(), "failback", "--yes", "--export-stranded", export, "--accept", "stranded_records",
+		"--api", strings.Replace(address, "//", "//user:s3cret@", 1), "--token-file", token)
+	connection := " --api " + address + " --token-file " + token
+	require.Subset(t, cmdline.Commands(stdout+stderr), []string{
+		"causeway failback --timeout 30m --accept stranded_records --export-stranded " + export + connection,
+		"causeway cutovers undo" + connection,
+		"causeway version",
+	})
+	require.NotContains(t, stdout+stderr, "s3cret")
 }
 
 func TestFileWithoutAListenAddressKeepsTheAddressOfTheEnvironment(t *testing.T) { //nolint:paralleltest // it sets a variable

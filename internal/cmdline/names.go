@@ -62,9 +62,7 @@ func WithGroup(text, group string) string {
 	if len(group) > maxGroupBytes {
 		return text
 	}
-	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
-		return "`" + withArguments(strings.Trim(quoted, "`"), "GROUP", group) + "`"
-	})
+	return Rewrite(text, func(line string) string { return withArguments(line, "GROUP", group) })
 }
 
 var gatewayCommand = regexp.MustCompile("`causeway gateways remove ID( [^`]*)?`")

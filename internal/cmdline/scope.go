@@ -29,6 +29,8 @@ type Scope struct {
 	Route    string   // the name of the route; without it, a command omits --route
 	// Source and Target are the cluster names for `--to SOURCE` and `--to TARGET`. Without a name, the placeholder stays.
 	Source, Target string
+	// Given is the operator's command. A command that makes the same move keeps its options.
+	Given Cutover
 }
 
 // Line returns the command line for a subcommand with its arguments, such as "failback --rebuild".
@@ -52,7 +54,7 @@ func (s Scope) limit(line string) string {
 	if len(s.Patterns) == 0 || !appliesToRoute(line) {
 		return line
 	}
-	return line + " --topics '" + strings.Join(s.Patterns, ",") + "'"
+	return line + patternsFlag(s.Patterns)
 }
 
 var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
@@ -66,9 +68,7 @@ func (s Scope) Complete(text string) string {
 	if len(s.names()) > 1 && oneTopicPlaceholder.MatchString(text) {
 		text = strings.TrimSuffix(text, ".") + ". If a command names only the first topic, repeat it for the others."
 	}
-	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
-		return "`" + s.limit(s.fill(strings.Trim(quoted, "`"))) + "`"
-	})
+	return Rewrite(text, func(line string) string { return s.limit(s.Given.vary(s.fill(line))) })
 }
 
 // fill replaces the placeholders of one command. Without topics, their placeholder stays, because the command would

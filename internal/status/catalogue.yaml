@@ -8,7 +8,8 @@
 # {standby} is the cluster on which a rebuild deletes topics, and {active} is the cluster from which it copies them.
 #
 # In a remedy, ROUTE stands for the name of the route. A command that changes something must have it, because a
-# deployment may have several routes. A promote or a failover also has `--to SOURCE` or `--to TARGET`.
+# deployment may have several routes. A promote or a failover also has `--to SOURCE` or `--to TARGET`, and a promote has
+# `--reverse`. A command that makes the same move as the operator's command gets that command's options.
 #
 # After a cutover, applications may use either cluster. A remedy therefore deletes a topic only on the cluster that the
 # operator's own command gives up. For the other way, it names `failback` or `cutovers undo` without --accept.
@@ -1628,7 +1629,7 @@
   summary: partitions are lagging
   remedy: >-
     Wait until the mirror has caught up. If a promotion times out, allow more time, such as
-    `causeway promote --to TARGET --timeout 30m --route ROUTE`.
+    `causeway promote --reverse --to TARGET --timeout 30m --route ROUTE`.
   in:
     failover:
       summary: workers have buffered records that {target} has not acknowledged
@@ -1661,7 +1662,7 @@
   severity: warning
   summary: the source is reachable
   remedy: >-
-    Use `causeway promote --to TARGET --route ROUTE`, which leaves no record on the source. If only a worker reaches the
+    Use `causeway promote --reverse --to TARGET --route ROUTE`, which leaves no record on the source. If only a worker reaches the
     source,
     first repair the leader's connection, or stop the leader so that another process leads.
 - code: topic_recreated
@@ -1789,7 +1790,7 @@
     failback:
       remedy: >-
         Select only promoted topics. If the clients are to move to {target}, first run
-        `causeway promote --to TARGET --route ROUTE` or `causeway failover --to TARGET --route ROUTE`.
+        `causeway promote --reverse --to TARGET --route ROUTE` or `causeway failover --to TARGET --route ROUTE`.
         To copy a mirrored topic again, run `causeway topics rebuild TOPIC --route ROUTE`.
   cases:
     still_mirrored: First move these topics with `causeway failover --to TARGET --route ROUTE`.

@@ -3,13 +3,10 @@ package destination
 import (
 	"errors"
 	"fmt"
-	"strings"
-	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/finding"
-	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -168,7 +165,7 @@ func (q query) refuse(in side, found finding.Set) Decision {
 }
 
 func (q query) texts(in side) finding.Context {
-	return finding.Context{Source: in.source, Target: in.target, Patterns: q.req.Topics}
+	return finding.Context{Source: in.source, Target: in.target, Command: q.req.CommandFor(q.route.Name, q.req.Topics)}
 }
 
 func (q query) rule(code status.Code) finding.Rule {
@@ -182,19 +179,7 @@ func (q query) repeats(plan cutover.PlanRef) bool {
 
 // command returns the command line for the request with a destination. It is never a dry run.
 func (q query) command(to string) string {
-	words := []string{string(q.req.Kind)}
-	if q.req.Reverse {
-		words = append(words, "--reverse")
-	}
-	words = append(words, "--to", to)
-	for _, code := range q.req.Accept {
-		if code != status.DestinationRequired {
-			words = append(words, "--accept", string(code))
-		}
-	}
-	timeout := time.Duration(q.req.TimeoutSeconds * float64(time.Second))
-	if timeout != 0 && timeout != cutover.DefaultConfig().Timeout {
-		words = append(words, "--timeout", timeout.String())
-	}
-	return cmdline.Scope{Route: q.route.Name, Patterns: q.req.Topics}.Line(strings.Join(words, " "))
+	options := q.req.Options
+	options.To = to
+	return options.CommandFor(q.route.Name, q.req.Topics).String()
 }

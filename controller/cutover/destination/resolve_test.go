@@ -174,15 +174,14 @@ func TestResolve(t *testing.T) {
 
 func TestRefusalKeepsTheOptionsOfTheRequest(t *testing.T) {
 	t.Parallel()
-	accepted := []status.Code{status.Lagging, status.DestinationRequired}
+	accepted := []status.Code{status.Lagging}
 	decision, err := Resolve(Route{Name: "r", Source: "a", Target: "b", Reverse: directionOf(t, "x:mirrored")}, cutover.Request{
-		Options:        cutover.Options{Kind: cutover.Promote, Reverse: true, Accept: accepted},
-		Topics:         []string{"x.*"},
-		TimeoutSeconds: 30,
+		Options: cutover.Options{Kind: cutover.Promote, Reverse: true, Accept: accepted, TimeoutSeconds: 30},
+		Topics:  []string{"x.*"},
 	})
 	require.NoError(t, err)
 	require.Contains(t, decision.Blockers[0].Remedy,
-		"`causeway promote --reverse --to a --accept lagging --timeout 30s --route r --topics 'x.*'`")
+		"`causeway promote --reverse --to a --topics 'x.*' --accept lagging --timeout 30s --route r`")
 }
 
 func TestRefusalListsItsCommands(t *testing.T) {
@@ -190,7 +189,7 @@ func TestRefusalListsItsCommands(t *testing.T) {
 	decision, err := Resolve(Route{Name: "r", Source: "a", Target: "b", Forward: directionOf(t, "x:promoted")},
 		cutover.Request{Options: cutover.Options{Kind: cutover.Promote}, Topics: []string{"x"}})
 	require.NoError(t, err)
-	want := []string{"causeway failback --route r --topics 'x'", "causeway promote --to a --route r --topics 'x'"}
+	want := []string{"causeway failback --route r --topics 'x'", "causeway promote --to a --topics 'x' --route r"}
 	require.Equal(t, want, decision.Blockers[0].Commands)
 }
 

@@ -57,6 +57,8 @@ type Client struct {
 
 	direction *route.Direction // nil if the server chooses the direction
 
+	complete func(line string) string // see Completing; may be nil
+
 	cfg  Config
 	http *http.Client
 	log  hclog.Logger
@@ -100,6 +102,22 @@ func (c *Client) Waiting(d time.Duration) *Client {
 	slow := *c
 	slow.wait = d
 	return &slow
+}
+
+// Completing returns a copy of the client that changes the command lines in the responses, in addition to the changes
+// that c makes. The caller adds the flags that the server does not know.
+func (c *Client) Completing(complete func(line string) string) *Client {
+	other := *c
+	other.complete = func(line string) string { return c.Complete(complete(line)) }
+	return &other
+}
+
+// Complete changes a command line of the caller like those of a response.
+func (c *Client) Complete(line string) string {
+	if c.complete == nil {
+		return line
+	}
+	return c.complete(line)
 }
 
 // ForRoute returns a copy of the client whose requests refer to the named route. The copy shares the connections.

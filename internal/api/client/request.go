@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -98,6 +99,10 @@ func (c *Client) do(ctx context.Context, req request, into any) error {
 		return fmt.Errorf("request to %s: %w", redact.URL(text), unwrapURL(err))
 	}
 	got, err := c.exchange(ctx, req, target, token)
+	raw, wantsBytes := into.(*[]byte)
+	if c.complete != nil && !wantsBytes {
+		got.body = cmdline.RewriteJSON(got.body, c.complete)
+	}
 	switch {
 	case err != nil:
 		return transportError("the mirror at --api "+redact.URL(c.cfg.URL), err)
@@ -105,8 +110,7 @@ func (c *Client) do(ctx context.Context, req request, into any) error {
 		return got.asError(target, token)
 	case into == nil:
 		return nil
-	}
-	if raw, ok := into.(*[]byte); ok {
+	case wantsBytes:
 		*raw = got.body
 		return nil
 	}
