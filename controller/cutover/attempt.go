@@ -2,7 +2,6 @@ package cutover
 
 import (
 	"cmp"
-	"slices"
 	"sync"
 	"time"
 
@@ -126,7 +125,7 @@ func (a *attempt) add(found finding.Set) {
 
 func (a *attempt) note(found finding.Set) { a.notes = append(a.notes, found...) }
 
-func (a *attempt) accepts(code status.Code) bool { return slices.Contains(a.data.Accept, code) }
+func (a *attempt) accepts(code status.Code) bool { return a.data.Accept.Covers(code) }
 
 // blocked reports whether the findings so far keep all topics at the step.
 func (a *attempt) blocked() bool { return a.Step.Blocked(a.found, a.data.Accept) }

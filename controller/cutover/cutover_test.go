@@ -330,7 +330,7 @@ func TestFailoverRecordsAPromotionWhosePlanWasLost(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
 	storePromotion(t, p.forward, &topicstate.Promotion{Plan: "lost", Partitions: make([]topicstate.Offsets, 1)})
-	p.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
+	p.run(Options{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}})
 	p.run(Options{Kind: Failback})
 }
 
@@ -466,6 +466,6 @@ func TestRemovalOfTheReverseDirectionDoesNotDelayAFailover(t *testing.T) {
 		t.Fatal("the leader has not removed the reverse direction")
 	}
 
-	_, err = p.forward.manager.Start(ctx, Request{Options: Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}}})
+	_, err = p.forward.manager.Start(ctx, Request{Options: Options{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}}})
 	require.NoError(t, err)
 }

@@ -99,7 +99,7 @@ func (d planData) ifStopped(text string) string {
 	if d.acceptsGaps() {
 		changes = append(changes, "any gap that it has accepted stays accepted")
 	}
-	if d.movesClients() && d.Kind != Failover && slices.Contains(d.Accept, status.OpenTransaction) {
+	if d.movesClients() && d.Kind != Failover && d.Accept.Covers(status.OpenTransaction) {
 		changes = append(changes, "any transaction that it has aborted stays aborted")
 	}
 	for i, id := range d.RemovedGateways {

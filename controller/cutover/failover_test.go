@@ -13,7 +13,7 @@ import (
 )
 
 func forcedFailover() Options {
-	return Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}}
+	return Options{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}}
 }
 
 // failingRelease is a ConfigSyncer whose first calls of Release fail.

@@ -63,7 +63,7 @@ func ownSettings() admin.TopicSpec {
 func newPromotedPair(t *testing.T) *oldSource {
 	t.Helper()
 	a := newOldSource(t)
-	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
+	a.pair.run(Options{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}})
 	return a
 }
 
@@ -128,7 +128,7 @@ func (a *oldSource) dryRun(req Request) Plan {
 }
 
 func rebuildRequest(accepted ...status.Code) Request {
-	return Request{Options: Options{Kind: Failback, Rebuild: true, Accept: accepted}}
+	return Request{Options: Options{Kind: Failback, Rebuild: true, Accept: status.RisksOf(accepted...)}}
 }
 
 func codesOf(findings []finding.Finding) (codes []status.Code) {
@@ -442,7 +442,7 @@ func newStandby(t *testing.T) (*oldSource, Request) {
 	p := standby.pair
 	p.a, p.b = p.b, p.a
 	p.sourceAdmin, p.targetAdmin = p.targetAdmin, p.sourceAdmin
-	return standby, Request{Options: Options{Kind: Rebuild, Accept: []status.Code{status.OnlyCopy}}, Topics: []string{"orders"}}
+	return standby, Request{Options: Options{Kind: Rebuild, Accept: status.Accepted{status.RiskRecordsDeleted}}, Topics: []string{"orders"}}
 }
 
 func TestRebuildOfAMirroredTopicFinishesAfterEveryWrite(t *testing.T) {
@@ -477,7 +477,7 @@ func TestRebuildFinishesDespiteAnAcceptedHangingTransaction(t *testing.T) {
 	require.NoError(t, err)
 	afterMarker := offsets.Checkpoint{Partition: orders(), SourceOffset: 7, TargetOffset: 6, ProducerID: 7, ProducerEpoch: 1, LeaderEpoch: -1, Clean: true}
 	require.NoError(t, a.pair.forward.Begin(t.Context(), new(stored[orders()]), afterMarker))
-	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
+	a.pair.run(Options{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}})
 
 	require.Contains(t, finding.Messages(a.dryRun(rebuildRequest()).Warnings), "abort --topic orders --partition 0 --start-offset 5")
 	ctx, stop := context.WithCancel(t.Context())
@@ -489,7 +489,7 @@ func TestRebuildFinishesDespiteAnAcceptedHangingTransaction(t *testing.T) {
 	stop()
 	running.Wait()
 
-	plan := a.pair.run(Options{Kind: Failback, Accept: []status.Code{status.OpenTransaction, status.TopicRebuilt}})
+	plan := a.pair.run(Options{Kind: Failback, Accept: status.Accepted{status.RiskOpenTransaction, status.RiskTopicRebuilt}})
 	require.Empty(t, plan.UniqueRecords)
 	a.requireRebuilt("")
 }

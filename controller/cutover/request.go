@@ -44,9 +44,9 @@ type Options struct {
 	Kind Kind `json:"kind"`
 	// To is the name of the cluster that the clients use after a Promote or a Failover. Package destination resolves it.
 	To string `json:"to,omitempty"`
-	// Accept lists the codes of blockers that become warnings. It applies only to the blockers that are marked as
-	// acceptable. The codes stranded_records and known_gaps also accept the gaps that are known when the plan starts.
-	Accept []status.Code `json:"accept,omitempty"`
+	// Accept lists the risks whose blockers become warnings. It applies only to the blockers that are marked as
+	// acceptable. The risks stranded_records and records_lost also accept the gaps that are known when the plan starts.
+	Accept status.Accepted `json:"accept,omitempty"`
 	// Reverse adds a failback to a Promote, so that the source becomes the standby.
 	Reverse bool `json:"reverse,omitempty"`
 	// Rebuild makes a Failback rebuild all its topics, and not only those that need it.
@@ -82,7 +82,7 @@ func (o Options) RebuildsAll() bool { return o.Kind == Rebuild || o.Rebuild }
 // MayRebuild reports whether a plan with these options may delete topics.
 func (o Options) MayRebuild() bool {
 	decides := o.Kind == Failback || o.Kind == Undo
-	return o.RebuildsAll() || decides && slices.Contains(o.Accept, status.TopicRebuilt)
+	return o.RebuildsAll() || decides && o.Accept.Covers(status.TopicRebuilt)
 }
 
 // Request asks for a cutover.
@@ -132,7 +132,12 @@ const maxTimeout = 24 * time.Hour
 
 // Validate returns a *route.InvalidError if the request is invalid for every route.
 func (r *Request) Validate() error {
-	unknown := slices.IndexFunc(r.Accept, func(c status.Code) bool { return c.Entry().Code != c })
+	for _, risk := range r.Accept {
+		if err := risk.Validate(); err != nil {
+			return &route.InvalidError{Key: "accept", Value: risk, Reason: err.Error()}
+		}
+	}
+
 	switch {
 	case len(outlines.procedureFor(r.Options).Steps) == 0:
 		return &route.InvalidError{
@@ -163,12 +168,6 @@ func (r *Request) Validate() error {
 			Key:    "discard",
 			Value:  human.Plural(len(r.Discard), "range"),
 			Reason: "must be unique_records of a dry run",
-		}
-	case unknown >= 0:
-		return &route.InvalidError{
-			Key:    "accept",
-			Value:  r.Accept[unknown],
-			Reason: "is not the code of a blocker; a dry run lists the codes",
 		}
 	}
 	return nil

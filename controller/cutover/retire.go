@@ -90,7 +90,7 @@ func (r *retirer) checkWithoutOpposite(try *attempt, exists bool) error {
 	if mayRespond && !try.accepts(status.ActiveClusterUnknown) {
 		return fmt.Errorf("%w: this process does not lead the direction from %s to %s; "+
 			"if this lasts and the clients use %[2]s, add `--accept %[4]s`",
-			offsets.ErrUnavailable, r.route.Target, r.route.Source, status.ActiveClusterUnknown)
+			offsets.ErrUnavailable, r.route.Target, r.route.Source, status.ActiveClusterUnknown.Risk())
 	}
 	try.found.Add(finding.Warns.On(status.ActiveClusterUnknown), "")
 	return nil

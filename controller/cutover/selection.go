@@ -355,8 +355,8 @@ func (s *selected) repeated(req *Request, by selector) *storedPlan {
 	for _, running := range s.both.own.plans.Running() {
 		options := running.Data.Options
 		same := options.Kind == req.Kind && options.Reverse == req.Reverse && options.Rebuild == req.Rebuild
-		acceptsMore := slices.ContainsFunc(req.Accept, func(c status.Code) bool {
-			return !slices.Contains(options.Accept, c)
+		acceptsMore := slices.ContainsFunc(req.Accept, func(risk status.Risk) bool {
+			return !slices.Contains(options.Accept, risk)
 		})
 		selectsMore := slices.ContainsFunc(s.names, func(name string) bool {
 			return s.includes(name) && !running.Active(name)

@@ -80,7 +80,7 @@ func TestPromoteWithReverseCanBeRepeatedDuringItsLastStep(t *testing.T) {
 	require.NoError(t, err)
 	testkit.AwaitTrue(t, p.reverse.assigned.Load)
 
-	req.Accept = []status.Code{status.GatewayUnresponsive}
+	req.Accept = status.Accepted{status.RiskClientsLeftBehind}
 	repeat := func() (finished bool) {
 		again, err := p.forward.manager.Start(ctx, req)
 		require.NoError(t, err)
@@ -97,7 +97,7 @@ func TestRepeatedFailoverWarnsOfTheTopicsThatItOmitsNow(t *testing.T) {
 	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
 	for _, name := range []string{"x", "y"} {
 		report, _ := p.lead(Request{
-			Options: Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}},
+			Options: Options{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}},
 			Omitted: map[string]string{name: "unknown"},
 		})
 		omitted := slices.DeleteFunc(slices.Clone(report.Warnings), func(f finding.Finding) bool {

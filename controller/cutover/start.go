@@ -308,19 +308,19 @@ func (d *draft) cancelReplaced(ctx context.Context) error {
 }
 
 func (o Options) acceptsGaps() bool {
-	if o.Kind == Rebuild || o.Kind == Undo { // their codes concern the records of the target, and the plan lists those
+	if o.Kind == Rebuild || o.Kind == Undo { // their risks concern the records of the target, and the plan lists those
 		return false
 	}
-	return slices.ContainsFunc(gaps.Codes(), func(code status.Code) bool { return slices.Contains(o.Accept, code) })
+	return slices.ContainsFunc(gaps.Codes(), o.Accept.Covers)
 }
 
-// acceptGaps accepts those gaps of some topics whose codes the request accepts.
+// acceptGaps accepts those gaps of some topics whose risks the request accepts.
 func (d *draft) acceptGaps(ctx context.Context, topics []string) error {
 	if !d.req.acceptsGaps() {
 		return nil
 	}
 	return d.leader.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {
-		return slices.Contains(d.req.Accept, gaps.CodeOf(g))
+		return d.req.Accept.Covers(gaps.CodeOf(g))
 	})
 }
 
@@ -328,7 +328,7 @@ func (d *draft) acceptGaps(ctx context.Context, topics []string) error {
 // that becomes unresponsive later. The removal outlasts the plan: a failover that replaces the plan has been checked
 // without these gateways, and must not wait for them.
 func (d *draft) removeUnresponsive(ctx context.Context, data *planData) error {
-	if !d.data.movesClients() || !slices.Contains(d.req.Accept, status.GatewayUnresponsive) {
+	if !d.data.movesClients() || !d.req.Accept.Covers(status.GatewayUnresponsive) {
 		return nil
 	}
 	ids, err := d.leader.registry.RemoveUnresponsive(ctx)

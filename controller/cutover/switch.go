@@ -154,7 +154,7 @@ func beforeSwitch(s step) step {
 }
 
 // withoutDrain is appended to the failure reason of a switch that could not drain. A client can cause lag forever, with
-// records or with new topics, and --accept has no code for lag.
+// records or with new topics, and --accept has no risk for lag.
 const withoutDrain = "; if the mirror cannot catch up, `causeway failover --to TARGET --accept source_reachable " +
 	"--route ROUTE` moves them without the records that are not mirrored"
 

@@ -16,8 +16,11 @@ type Finding struct {
 
 	// Effect is what the finding does to its plan. An accepted blocker warns.
 	Effect Effect `json:"effect"`
-	// Acceptable is true if accepting the code turns this blocker into a warning.
-	Acceptable bool `json:"acceptable"`
+	// Acceptable is true if accepting Risk turns this blocker into a warning. Risk is empty otherwise.
+	Acceptable bool        `json:"acceptable"`
+	Risk       status.Risk `json:"risk,omitempty"`
+	// Accepted is true if the finding only warns because the operator has accepted Risk.
+	Accepted bool `json:"accepted,omitempty"`
 	// Commands lists the command lines that the remedy names. They can be alternatives, and can have placeholders such as
 	// FILE.
 	Commands []string `json:"commands,omitempty"`
@@ -26,7 +29,7 @@ type Finding struct {
 // Exported returns the warning that replaces a finding if the client first saves its records to a file. The server does
 // not know of that export.
 func Exported(found Finding, file string) Finding {
-	warning := Finding{Condition: found.Condition, Effect: Warns, Acceptable: found.Acceptable}
+	warning := Finding{Condition: found.Condition, Effect: Warns, Acceptable: found.Acceptable, Risk: found.Risk}
 	warning.Remedy = strings.ReplaceAll(found.Code.Entry().Cases[status.CaseExported], "{file}", file)
 	return warning
 }
@@ -49,7 +52,7 @@ type Context struct {
 	Source, Target string   // the names of the clusters
 	Reverses       bool     // the source becomes the standby
 	Gateways       []string // the IDs of the gateways that the plan moves
-	Accepted       []status.Code
+	Accepted       status.Accepted
 	// Command is the operator's command. Its patterns limit the commands that name no topics.
 	Command cmdline.Cutover
 	// Procedures selects the texts of the catalogue; see status.Entry.TextIn.
@@ -84,7 +87,11 @@ const maxExamples = 10
 
 // describe combines the items of one rule.
 func (c Context) describe(rule Rule, items []Item) Finding {
-	found := Finding{Condition: rule.Code.OfRoute(""), Effect: rule.EffectWith(c.Accepted), Acceptable: rule.Acceptable}
+	found := Finding{Condition: rule.Code.OfRoute(""), Effect: rule.EffectWith(c.Accepted), Acceptable: rule.Acceptable && rule.Code.Risk() != ""}
+	if found.Acceptable {
+		found.Risk = rule.Code.Risk()
+		found.Accepted = found.Effect != rule.Effect
+	}
 	scope := cmdline.Scope{Route: rule.Route, Target: rule.To}
 	var examples []string
 	subjectBytes := 0
@@ -119,7 +126,7 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 		text = rule.Code.Entry().Text()
 	}
 	found.Summary = strings.ReplaceAll(c.withClusters(text.Summary), "{name}", rule.Name)
-	if accepted := found.Effect != rule.Effect; accepted || rule.Resolved {
+	if found.Accepted || rule.Resolved {
 		return found
 	}
 
@@ -130,8 +137,8 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 	}
 	found.Remedy = strings.NewReplacer("{to_source}", rule.ToSource, "{to_target}", rule.ToTarget).Replace(remedy)
 	found.Commands = cmdline.Commands(found.Remedy)
-	if rule.Acceptable {
-		found.Remedy += " To continue anyway, add `--accept " + string(rule.Code) + "`."
+	if found.Acceptable {
+		found.Remedy += " To continue anyway, add `--accept " + string(found.Risk) + "`."
 	}
 	return found
 }

@@ -62,8 +62,8 @@ func (r Rule) AboutRoute(id route.ID) Rule {
 }
 
 // EffectWith returns the effect of the rule in a plan that accepts some codes.
-func (r Rule) EffectWith(accepted []status.Code) Effect {
-	if r.Acceptable && slices.Contains(accepted, r.Code) {
+func (r Rule) EffectWith(accepted status.Accepted) Effect {
+	if r.Acceptable && accepted.Covers(r.Code) {
 		return Warns
 	}
 	return r.Effect

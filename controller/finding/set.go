@@ -146,12 +146,12 @@ func (s Set) UnlessAccepted() Set {
 }
 
 // Blocks reports whether a finding keeps all topics at their step.
-func (s Set) Blocks(accepted []status.Code) bool {
+func (s Set) Blocks(accepted status.Accepted) bool {
 	return slices.ContainsFunc(s, func(item Item) bool { return item.EffectWith(accepted).AtLeast(Waits) })
 }
 
 // Delayed returns the topics that wait while the other topics continue.
-func (s Set) Delayed(accepted []status.Code) map[string]bool {
+func (s Set) Delayed(accepted status.Accepted) map[string]bool {
 	topics := map[string]bool{}
 	for _, item := range s {
 		if item.EffectWith(accepted) != Delays {

@@ -29,7 +29,7 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 			Checkpoints: map[route.Partition]*offsets.Checkpoint{orders: {Partition: orders, SourceOffset: 5, TargetOffset: 3}},
 			Source:      &logscan.Snapshot{}, Target: &logscan.Snapshot{},
 		}
-		clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: accepted, Moves: observed.Selects})
+		clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: status.RisksOf(accepted...), Moves: observed.Selects})
 		clients.surveyEntries[clientswitch.Identity{ClientID: "member"}] = []surveyEntry{
 			{standby: &clientswitch.Listener{}, client: clientswitch.Client{Requests: make([]clientswitch.Request, 1)}},
 		}
@@ -44,7 +44,7 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 		}
 		found, _ := CheckSwitch(clients)
 		found = append(found, CheckBypass(clients, nil)...)
-		for _, blocker := range found.List(finding.Context{Accepted: accepted}, finding.Delays, finding.Fails) {
+		for _, blocker := range found.List(finding.Context{Accepted: status.RisksOf(accepted...)}, finding.Delays, finding.Fails) {
 			codes = append(codes, blocker.Code)
 		}
 		return codes
@@ -125,7 +125,7 @@ func TestConnectedClientCannotPreventTheFailoverOfSomeTopics(t *testing.T) {
 	observed := &observe.Observation{Topics: map[string]observe.Topic{"orders": {}}}
 	found := CheckUnused(view, observed)
 	require.True(t, found.Blocks(nil))
-	require.False(t, found.Blocks([]status.Code{status.TopicUsedByGateway}))
+	require.False(t, found.Blocks(status.RisksOf(status.TopicUsedByGateway)))
 }
 
 func TestListIsIncompleteWithoutTheGatewaysThatAreExcluded(t *testing.T) {

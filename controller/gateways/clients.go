@@ -30,7 +30,7 @@ type Cutover struct {
 	Move
 
 	Target   string // the name of the cluster
-	Accepted []status.Code
+	Accepted status.Accepted
 	// Moves reports whether a topic moves with the plan.
 	Moves func(topic string) bool
 	// mayHaveOldCopy is Inspector.MayHaveOldCopy.

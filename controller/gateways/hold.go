@@ -21,7 +21,7 @@ const (
 	HoldAllTimeout = 10 * time.Second
 )
 
-const excludeLateHint = "to continue without such gateways, add `--accept gateway_unresponsive`"
+const excludeLateHint = "to continue without such gateways, add `--accept clients_left_behind`"
 
 // ErrCommitted means that a hold can only end with a switch.
 var ErrCommitted = errors.New("the switch of the clients is committed")

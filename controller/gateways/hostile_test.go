@@ -82,7 +82,7 @@ func TestSealedDirectiveThatCannotBeRestoredStopsNewGateways(t *testing.T) {
 			require.Zero(t, l.View().Version)
 			require.Error(t, l.start("new", "new1"))
 			require.True(t, checkUsable(l.View()).Blocks(nil))
-			require.False(t, checkUsable(l.View()).Blocks([]status.Code{status.GatewayMisconfigured}))
+			require.False(t, checkUsable(l.View()).Blocks(status.RisksOf(status.GatewayMisconfigured)))
 		}
 	})
 }

@@ -36,8 +36,8 @@ type TimeoutPolicy struct {
 }
 
 // TimeoutPolicy returns the policy of a plan that accepts the given codes.
-func (m Move) TimeoutPolicy(accepted []status.Code) TimeoutPolicy {
-	return TimeoutPolicy{Forced: m.Forced, MayExcludeLate: slices.Contains(accepted, status.GatewayUnresponsive)}
+func (m Move) TimeoutPolicy(accepted status.Accepted) TimeoutPolicy {
+	return TimeoutPolicy{Forced: m.Forced, MayExcludeLate: accepted.Covers(status.GatewayUnresponsive)}
 }
 
 // AwaitSurvey waits for the requested surveys. A survey includes a connection test of the source, which takes seconds if

@@ -224,7 +224,7 @@ func (o *outcome) checkPositions() {
 func (o *outcome) checkMembers() {
 	waitsForAssignment := awaitsAssignment.MatchString(o.Software)
 	readsRecords := slices.ContainsFunc(o.Consumes, func(topic string) bool { return o.groups.hasRecords[topic] })
-	mayKeepPartitions := slices.Contains(o.all.cutover.Accepted, status.GroupKeepsPartitions)
+	mayKeepPartitions := o.all.cutover.Accepted.Covers(status.GroupKeepsPartitions)
 	for _, member := range o.Members {
 		switch group := member.Group; {
 		case member.Protocol == clientswitch.ProtocolShare || member.Protocol == clientswitch.ProtocolStreams:

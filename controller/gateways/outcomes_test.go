@@ -59,7 +59,7 @@ func newEvidence() *evidence {
 
 func (e *evidence) clients(move Move, accepted ...status.Code) *Clients {
 	observed := &observe.Observation{Source: &logscan.Snapshot{}, Target: &logscan.Snapshot{}}
-	clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: accepted, Moves: func(string) bool { return true }})
+	clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: status.RisksOf(accepted...), Moves: func(string) bool { return true }})
 	clients.list = []clientswitch.Client{e.client}
 	clients.surveyEntries[e.client.Identity()] = []surveyEntry{e.surveyEntry}
 	clients.activeAccess = e.from
@@ -157,7 +157,7 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 
 		code := status.Code(row.want)
 		require.Equal(t, blocks, moves[0].Outcome, name)
-		require.True(t, found.Blocks(nil) && !found.Blocks([]status.Code{code}), name)
+		require.True(t, found.Blocks(nil) && !found.Blocks(status.RisksOf(code)), name)
 		for _, clients := range []*Clients{given.clients(Move{Drained: true}, code), given.clients(Move{Forced: true})} {
 			found, moves = CheckSwitch(clients)
 			require.Equal(t, needsRestart, moves[0].Outcome, name)
@@ -183,9 +183,9 @@ func TestUnwritableStateHidesNoOtherProblem(t *testing.T) {
 	view.contacts["1"].Survey.Standby.Error = "connection refused"
 
 	found := checkUsable(view)
-	require.True(t, found.Blocks([]status.Code{status.GatewayUnresponsive}))
-	require.True(t, found.Blocks([]status.Code{status.GatewayMisconfigured}))
-	require.False(t, found.Blocks([]status.Code{status.GatewayUnresponsive, status.GatewayMisconfigured}))
+	require.True(t, found.Has(status.GatewayUnresponsive))
+	require.True(t, found.Has(status.GatewayMisconfigured))
+	require.False(t, found.Blocks(status.RisksOf(status.GatewayUnresponsive, status.GatewayMisconfigured)))
 }
 
 func TestClientOfAGatewayThatCannotSwitchHasNoGoodOutcome(t *testing.T) {

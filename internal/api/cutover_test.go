@@ -32,7 +32,7 @@ func samplePlan() cutover.Plan {
 	now, findings := time.Now(), []finding.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records"), Effect: finding.Waits}}
 	return cutover.Plan{
 		ID: "p1", State: planstate.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{}, Gateways: []string{"g"},
-		Options: cutover.Options{Kind: cutover.Failback, Accept: []status.Code{status.Lagging}, Reverse: true, Rebuild: true},
+		Options: cutover.Options{Kind: cutover.Failback, Accept: status.Accepted{status.RiskRecordsLost}, Reverse: true, Rebuild: true},
 		Topics:  []string{"orders"}, Steps: []planstate.Step{{State: planstate.Done, Finished: now}}, Blockers: findings, Warnings: findings,
 		Report: cutover.Report{
 			Clients:    []clientswitch.Move{{Outcome: "rejoins", Client: clientswitch.Client{Members: []clientswitch.Member{{}}}}},

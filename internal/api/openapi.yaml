@@ -1834,7 +1834,7 @@ components:
         to: {type: string, nullable: true, description: 'The cluster that the clients use after a promote or a failover. It may be omitted only while the topics are active on the configured source, and then means the configured target. Otherwise the request is refused with destination_required.'}
         topics: {type: array, nullable: true, items: {type: string}, description: 'Regular expressions that match whole source topic names. Each must match a topic. The default is the whole route.'}
         timeout_seconds: {type: number, nullable: true, minimum: 0, maximum: 86400, description: 'The time limit for the steps that change nothing. 0 means 300.'}
-        accept: {type: array, nullable: true, items: {type: string}, description: 'The codes of acceptable blockers that become warnings. stranded_records and known_gaps also accept the gaps that are known when the plan starts. With topic_rebuilt, an undo rebuilds the topics to which applications have written on the target.'}
+        accept: {type: array, nullable: true, items: {$ref: '#/components/schemas/Risk'}, description: 'The risks whose acceptable blockers become warnings. stranded_records and records_lost also accept the gaps that are known when the plan starts. With topic_rebuilt, an undo rebuilds the topics to which applications have written on the target.'}
         reverse: {type: boolean, nullable: true, description: 'Add a failback to a promote, so that the source becomes the standby.'}
         rebuild: {type: boolean, nullable: true, description: 'Make a failback rebuild all its topics, and not only those that need it. The kind rebuild applies to mirrored topics instead, and requires topics.'}
         discard: {type: array, nullable: true, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The entries of unique_records of a dry run that a rebuild may delete, for example because they were exported. If it is present, accept covers no other record.'}
@@ -1890,7 +1890,7 @@ components:
         to: {type: string, description: The destination of a promote or a failover.}
         unchanged: {type: boolean, description: 'True if the request changes nothing, because its topics are in the requested state. The other fields may be those of the earlier plan.'}
         patterns: {type: array, items: {type: string}, description: 'The patterns of the request, for the names on source.'}
-        accept: {type: array, items: {type: string}}
+        accept: {type: array, items: {$ref: '#/components/schemas/Risk'}}
         reverse: {type: boolean}
         rebuild: {type: boolean}
         state: {type: string, enum: [planned, running, done, timed_out, failed, canceled], description: 'With the last three states, the plan has ended early for the remaining topics, and has finished the others.'}
@@ -1924,7 +1924,7 @@ components:
       properties:
         topic: {type: string}
         action: {type: string, enum: [continue, rebuild, copy], description: 'A topic continues at its cutover offsets, is deleted on the standby and copied in full, or is copied for the first time.'}
-        codes: {type: array, items: {type: string}, description: 'The risks of continuing. If the topic continues, the request has accepted all of them.'}
+        codes: {type: array, items: {type: string}, description: 'The reasons against continuing. If the topic continues, the request has accepted their risks.'}
         reason: {type: string}
     UniqueRange:
       type: object
@@ -2060,6 +2060,8 @@ components:
         remedy: {type: string, description: Absent if the request has accepted the blocker.}
         effect: {type: string, enum: [warns, delays, waits, refuses, fails], description: 'With delays, only the topics of the finding wait. With waits, all topics at the step wait. With refuses or fails, the cutover does not start, and fails also ends a running one. An accepted blocker warns.'}
         acceptable: {type: boolean, description: True if accept can turn the blocker into a warning.}
+        risk: {$ref: '#/components/schemas/Risk'}
+        accepted: {type: boolean, description: True if the finding only warns because the request has accepted its risk.}
         commands: {type: array, items: {type: string}, description: 'The command lines that the remedy names. They can be alternatives, and can have placeholders such as FILE.'}
     CutoverTotals:
       type: object
@@ -2113,6 +2115,12 @@ components:
         reason: {type: string}
         skips: {type: integer, format: int64, description: 'The offsets that would not be read on either cluster, or -1 if that is unknown.'}
         repeats: {type: integer, format: int64, description: 'The offsets that would be read again, or -1 if that is unknown.'}
+    Risk:
+      type: string
+      description: A consequence of a cutover that an operator can accept. The runbook describes each one.
+      enum: [source_reachable, records_lost, records_differ, offsets_differ, settings_differ, group_skips_records,
+        group_repeats_records, clients_locked_out, clients_left_behind, topics_left_behind, not_checked, stranded_records,
+        records_deleted, topic_rebuilt, open_transaction]
     AcceptGaps:
       type: object
       required: [gaps]

@@ -83,7 +83,7 @@ func complete(candidates func(args []string) []string) cobra.CompletionFunc {
 func flagChoices(cmd *cobra.Command, f *pflag.Flag) []string {
 	switch {
 	case f.Name == "accept":
-		return namesOf(status.Catalogue(), func(e *status.Entry) string { return string(e.Code) })
+		return namesOf(status.Risks(), func(r *status.RiskInfo) string { return string(r.Risk) })
 	case f.Name == "type":
 		return namesOf(events.Types(), func(t *events.Type) string { return string(*t) })
 	case f.Name == "to" && cutover.Kind(cmd.Name()).HasDestination():

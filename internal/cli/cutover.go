@@ -50,7 +50,8 @@ type cutoverCommand struct {
 	request    cutover.Request
 	route      string // the value of --route
 	topics     topicPatterns
-	accept     []string
+	acceptFlag []string
+	accept     status.Accepted // of the command; the request may have fewer
 	timeout    time.Duration
 	reportFile string
 	exportFile string
@@ -117,11 +118,21 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 		command.topics.flag(set)
 	}
 	set.DurationVar(&command.timeout, "timeout", cmdline.DefaultTimeout, "how long to wait for the clients and the mirror")
-	set.StringSliceVar(&command.accept, "accept", nil,
-		"continue despite the blockers with these codes, as `CODE,...`; --dry-run shows the codes")
+	set.StringSliceVar(&command.acceptFlag, "accept", nil, "continue despite these risks, as `RISK,...`")
 	set.BoolVar(&command.request.DryRun, "dry-run", false, "print the plan and change nothing")
 	set.StringVar(&command.reportFile, "report", "", "also save the report to `FILE`, as JSON")
+	cmd.SetUsageTemplate(cmd.UsageTemplate() + risksHelp())
 	return cmd
+}
+
+// risksHelp returns the part of the help that lists the values of --accept.
+func risksHelp() string {
+	var text strings.Builder
+	text.WriteString("\nRisks, for --accept (--dry-run shows which ones apply):\n")
+	for _, risk := range status.Risks() {
+		fmt.Fprintf(&text, "  %-22s %s\n", risk.Risk, risk.Consequence)
+	}
+	return text.String()
 }
 
 // parse completes the request. It checks the output files now, because a cutover cannot be undone afterwards.
@@ -129,10 +140,15 @@ func (c *cutoverCommand) parse() error {
 	errs := []error{checkWritable("--report", c.reportFile), checkWritable("--export-stranded", c.exportFile)}
 	c.request.Topics = c.topics.texts
 	c.request.TimeoutSeconds = c.timeout.Seconds()
-	for _, code := range c.accept {
-		// The server would also accept the records that were written after the export, so acceptsExported handles these codes.
-		if c.exportFile == "" || !concernsRecords(status.Code(code)) {
-			c.request.Accept = append(c.request.Accept, status.Code(code))
+	for _, word := range c.acceptFlag {
+		risk := status.Risk(word)
+		if err := risk.Validate(); err != nil {
+			errs = append(errs, config.InvalidValue("--accept", word, err.Error()))
+		}
+		c.accept = c.accept.With(risk)
+		// The server would also accept the records that were written after the export, so acceptsExported handles these risks.
+		if c.exportFile == "" || !concernsRecords(risk) {
+			c.request.Accept = c.request.Accept.With(risk)
 		}
 	}
 
@@ -145,9 +161,9 @@ func (c *cutoverCommand) parse() error {
 	return errors.Join(errs...)
 }
 
-// concernsRecords reports whether accepting a code gives up records that only the old source has.
-func concernsRecords(code status.Code) bool {
-	return code == status.StrandedRecords || code == status.OnlyCopy
+// concernsRecords reports whether accepting a risk gives up records that only the old source has.
+func concernsRecords(risk status.Risk) bool {
+	return risk == status.RiskStrandedRecords || risk == status.RiskRecordsDeleted
 }
 
 func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
@@ -263,9 +279,9 @@ func (c *cutoverCommand) withAcceptingCommand(err error, blockers []finding.Find
 		if !blockers[i].Acceptable {
 			return err
 		}
-		command = command.Accepting(string(blockers[i].Code))
+		command = command.Accepting(string(blockers[i].Risk))
 		if blockers[i].Code == status.GroupBypassesGateway { // no gateway can make such a member release its partitions
-			command = command.Accepting(string(status.GroupKeepsPartitions))
+			command = command.Accepting(string(status.GroupKeepsPartitions.Risk()))
 		}
 	}
 	return fmt.Errorf("%w; to accept these risks, run `%s`", err, c.addReportFlag(command.String()))
@@ -273,7 +289,7 @@ func (c *cutoverCommand) withAcceptingCommand(err error, blockers []finding.Find
 
 // command returns the operator's command.
 func (c *cutoverCommand) command() cmdline.Cutover {
-	command := c.request.CommandFor(c.route, c.request.Topics).Accepting(c.accept...)
+	command := c.request.CommandFor(c.route, c.request.Topics).Accepting(c.acceptFlag...)
 	command.ExportFile = c.exportFile
 	return command
 }
@@ -443,7 +459,7 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (c
 
 	report := cutoverReport{Plan: plan}
 	exported := func(f finding.Finding) bool {
-		deleted := c.exportFile != "" && plan.Rebuilds() && concernsRecords(f.Code)
+		deleted := c.exportFile != "" && plan.Rebuilds() && concernsRecords(f.Code.Risk())
 		return f.Acceptable && (deleted || c.acceptsExported(f.Code))
 	}
 	for i, warning := range report.Warnings {
@@ -484,7 +500,7 @@ func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Clie
 			return f.Code == status.ComparingRecords
 		})
 		unreadable := slices.IndexFunc(plan.Warnings, hidesRecords)
-		refused := slices.ContainsFunc(plan.Blockers, func(f finding.Finding) bool { return !concernsRecords(f.Code) })
+		refused := slices.ContainsFunc(plan.Blockers, func(f finding.Finding) bool { return !concernsRecords(f.Code.Risk()) })
 		switch {
 		case comparing >= 0:
 			progress.note(plan.Warnings[comparing].Message, time.Now())
@@ -506,7 +522,7 @@ func hidesRecords(f finding.Finding) bool {
 
 // acceptsExported reports whether the command accepts the gaps with a code after it has exported them.
 func (c *cutoverCommand) acceptsExported(code status.Code) bool {
-	return c.exportFile != "" && slices.Contains(gaps.Codes(), code) && slices.Contains(c.accept, string(code))
+	return c.exportFile != "" && slices.Contains(gaps.Codes(), code) && c.accept.Covers(code)
 }
 
 // withoutExport returns the command line that gives up the records of a plan, instead of exporting them.
@@ -514,7 +530,7 @@ func (c *cutoverCommand) withoutExport(plan *cutover.Plan) string {
 	command := c.command()
 	command.ExportFile = ""
 	for i := range plan.UniqueRecords {
-		command = command.Accepting(string(plan.UniqueRecords[i].Code))
+		command = command.Accepting(string(plan.UniqueRecords[i].Code.Risk()))
 	}
 	return c.addReportFlag(command.String())
 }
@@ -561,7 +577,7 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 	return shown, c.acceptExported(ctx, mirror, exported)
 }
 
-// acceptExported accepts the exported gaps whose codes are in --accept. It prints that at once, because the plan may still be
+// acceptExported accepts the exported gaps whose risks are in --accept. It prints that at once, because the plan may still be
 // refused or end early.
 func (c *cutoverCommand) acceptExported(ctx context.Context, mirror *client.Client, exported []routed[gaps.Gap]) error {
 	exported = slices.DeleteFunc(exported, func(g routed[gaps.Gap]) bool {

@@ -178,9 +178,9 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 		func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
 	}}
 	file := filepath.Join(t.TempDir(), "report.json")
-	code, stdout, stderr := f.run(t, "promote --topics a{1,2},b --timeout 90s --accept group_active_on_source,lagging --reverse --yes -o json --report "+file)
+	code, stdout, stderr := f.run(t, "promote --topics a{1,2},b --timeout 90s --accept group_repeats_records,records_lost --reverse --yes -o json --report "+file)
 	require.Equal(t, exitOK, code, stderr)
-	options := cutover.Options{Kind: cutover.Promote, Accept: []status.Code{status.GroupActive, status.Lagging}, Reverse: true}
+	options := cutover.Options{Kind: cutover.Promote, Accept: status.Accepted{status.RiskGroupRepeatsRecords, status.RiskRecordsLost}, Reverse: true}
 	options.TimeoutSeconds = 90
 	require.Equal(t, []cutover.Request{{Options: options, Topics: []string{"a{1,2}", "b"}}}, f.requests())
 	saved, err := os.ReadFile(file)
@@ -233,7 +233,7 @@ func TestCutoverFailsUnlessAllTopicsAreComplete(t *testing.T) {
 
 func TestDryRunFailsIfAnOfflinePartitionWouldDelayATopic(t *testing.T) {
 	t.Parallel()
-	for line, want := range map[string]int{"failover --dry-run": exitFailure, "failover --dry-run --accept target_partition_offline": exitOK} {
+	for line, want := range map[string]int{"failover --dry-run": exitFailure, "failover --dry-run --accept clients_locked_out": exitOK} {
 		f := &fakeCutovers{change: func(_ string, p *cutover.Plan) {
 			var found finding.Set
 			found.Add(finding.Delays.On(status.TargetPartitionOffline).UnlessAccepted(), "")
@@ -461,7 +461,7 @@ func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
 		}
 		file := filepath.Join(t.TempDir(), "unique.jsonl")
 
-		code, _, stderr := f.run(t, "failback --rebuild --accept only_copy --yes --export-stranded "+file)
+		code, _, stderr := f.run(t, "failback --rebuild --accept records_deleted --yes --export-stranded "+file)
 		require.Equal(t, row.starts, code == exitOK, "%s: %s", name, stderr)
 		require.Equal(t, row.starts, len(f.started) == 1, name)
 		if row.starts {

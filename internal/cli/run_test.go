@@ -52,7 +52,7 @@ func TestCompletion(t *testing.T) {
 		"verify --from c":                   "checkpoint",
 		"partitions reset --to l":           "latest",
 		"events --type partition_hal":       "partition_halted",
-		"promote --accept known_g":          "known_gaps",
+		"promote --accept records_l":        "records_lost",
 		"status API --route ''":             "a b",
 		"verify API --route ''":             "a b",
 		"routes pause API ''":               "a b",

@@ -31,7 +31,7 @@ func TestStrandedTailsStayGapsOverTwoRoundTrips(t *testing.T) {
 			tails, onA = append(tails, tail...), slices.Concat(onA, tail, w.b.produce("orders", 2))
 			w.b.consume("orders", all)
 			m.do(cutover.Failback)
-			m.complete(request{Kind: cutover.Promote, Reverse: true, Accept: []status.Code{status.GroupRepeatsRecords}})
+			m.complete(request{Kind: cutover.Promote, Reverse: true, Accept: status.Accepted{status.RiskGroupRepeatsRecords}})
 			require.Equal(t, onA, w.a.Values("orders"))
 			require.Equal(t, tails, m.stranded("orders"))
 			require.EqualValues(t, 4, w.a.committed("orders"), "the group has not read the first tail")

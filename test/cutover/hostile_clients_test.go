@@ -110,13 +110,13 @@ func TestHostileClientNeedsOnlyTheCommandOfTheFirstRefusal(t *testing.T) {
 		w.a.leaveOpen("open")
 		w.a.produce("orders", 2)
 		m.awaitCondition(status.TransactionStalled, true)
-		require.Equal(t, 1, m.command("promote", "--dry-run", "--accept", "group_bypasses_gateway").Code)
+		require.Equal(t, 1, m.command("promote", "--dry-run", "--accept", "clients_left_behind").Code)
 
 		timedOut := m.command("promote", "--yes", "--timeout", "5s")
-		require.Contains(t, timedOut.Stderr, "--accept group_bypasses_gateway,group_keeps_partitions,open_transaction ")
+		require.Contains(t, timedOut.Stderr, "--accept clients_left_behind,group_repeats_records,open_transaction ")
 
 		g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
-		const needed = "group_bypasses_gateway,group_keeps_partitions,open_transaction,topic_not_moved"
+		const needed = "clients_left_behind,group_repeats_records,open_transaction,topics_left_behind"
 		require.Contains(t, m.command("promote", "--yes").Stderr, "--accept "+needed+" ")
 		m.succeed("promote", "--yes", "--timeout", "20s", "--accept", needed)
 		require.Equal(t, w.a.Values("orders"), w.b.Values("orders"))

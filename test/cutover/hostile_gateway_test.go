@@ -39,7 +39,7 @@ func TestHostileGatewaysDelayAnAcceptedCutoverOnlyBriefly(t *testing.T) {
 				}
 				req := accepting(kind, status.GatewayUnresponsive, status.GatewayMisconfigured)
 				if kind == cutover.Failover {
-					req.Accept = append(req.Accept, status.SourceReachable)
+					req.Accept = append(req.Accept, status.RiskSourceReachable)
 				}
 
 				began := time.Now()

@@ -67,7 +67,7 @@ func TestOperatorCanFailOverDespiteTooManyGroups(t *testing.T) {
 		w.a.lose()
 
 		refused := m.command("failover", "--yes")
-		require.Contains(t, refused.Stderr, "--accept groups_not_checked ")
+		require.Contains(t, refused.Stderr, "--accept not_checked ")
 
 		began := time.Now()
 		plan := m.complete(accepting(cutover.Failover, status.GroupsNotChecked))

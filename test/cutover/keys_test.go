@@ -200,7 +200,7 @@ func TestKeyDifferenceSurvivesAChangeOfDirection(t *testing.T) {
 	simulate(t, func(_ *testing.T, w *world) {
 		m := w.missTombstone()
 		m.refused(status.KeysDiffer, cutover.Promote)
-		m.complete(request{Kind: cutover.Promote, Reverse: true, Accept: []status.Code{status.KeysDiffer}})
+		m.complete(request{Kind: cutover.Promote, Reverse: true, Accept: status.Accepted{status.RiskRecordsDiffer}})
 		m.refused(status.KeysDiffer, cutover.Promote)
 	})
 }

@@ -61,7 +61,7 @@ func TestRecordsThatTheStandbyHasDeletedStayReportedAfterAPromote(t *testing.T) 
 	simulate(t, func(t *testing.T, w *world) {
 		m, deleted := w.deleteOnStandby()
 		m.refused(status.TargetDeletedRecords, cutover.Promote)
-		m.succeed("promote", "--yes", "--accept", string(status.TargetDeletedRecords))
+		m.succeed("promote", "--yes", "--accept", "records_lost")
 		require.EqualValues(t, 8, m.do(cutover.Promote).Totals.Missing)
 		require.Equal(t, deleted, m.stranded("orders"))
 

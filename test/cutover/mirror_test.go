@@ -201,7 +201,7 @@ func (p *process) post(path string, body any) error {
 // request is cutover.Request without its embedded struct, which would make each literal long.
 type request struct {
 	Kind                     cutover.Kind
-	Accept                   []status.Code
+	Accept                   status.Accepted
 	Topics                   []string
 	TimeoutSeconds           float64
 	Reverse, Rebuild, DryRun bool
@@ -294,8 +294,9 @@ func (p *process) requireDone(plan cutover.Plan) cutover.Plan {
 }
 
 // accepting returns a request that accepts blockers.
-func accepting(kind cutover.Kind, accepted ...status.Code) request {
-	return request{Kind: kind, Accept: accepted}
+// accepting returns a request that accepts the risks of some reasons.
+func accepting(kind cutover.Kind, reasons ...status.Code) request {
+	return request{Kind: kind, Accept: status.RisksOf(reasons...)}
 }
 
 // failOverEarly fails the route over while its source is up. The records that the source gets afterwards are stranded.

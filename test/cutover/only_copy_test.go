@@ -189,7 +189,7 @@ worker: {memory: %s}
 		last.AwaitValues("orders", w.a.Values("orders"))
 		m.refused(status.StandbyInUse, cutover.Rebuild, "orders")
 
-		m.succeed("topics", "rebuild", "orders", "--route", "default", "--accept", string(status.StandbyInUse), "--yes")
+		m.succeed("topics", "rebuild", "orders", "--route", "default", "--accept", "clients_locked_out", "--yes")
 		m.caughtUp()
 		m.on("onward").exportOf("topics", "rebuild", "orders", "--route", "onward")
 		m.on("onward").caughtUp()

@@ -151,7 +151,7 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 		w.a.produce("halted", 1)
 		m.refused(status.PartitionHalted, cutover.Promote, "halted")
 
-		plan, err := m.request(request{Kind: cutover.Failover, Topics: []string{"paused"}, Accept: []status.Code{status.SourceReachable}})
+		plan, err := m.request(request{Kind: cutover.Failover, Topics: []string{"paused"}, Accept: status.Accepted{status.RiskSourceReachable}})
 		require.NoError(t, err)
 		plan = m.finish(plan)
 		require.EqualValues(t, 1, plan.Totals.Missing)

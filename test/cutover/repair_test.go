@@ -234,7 +234,7 @@ func TestFailbackDecidesForEachTopic(t *testing.T) {
 		untouched := w.a.fake.TopicInfo("intact").TopicID
 
 		m.refuses(status.TopicRebuilt, accepting(cutover.Failback, status.StrandedRecords))
-		continued, err := m.request(request{Kind: cutover.Failback, DryRun: true, Accept: []status.Code{status.KeysDiffer, status.CutoverInexact}})
+		continued, err := m.request(request{Kind: cutover.Failback, DryRun: true, Accept: status.Accepted{status.RiskRecordsDiffer}})
 		require.NoError(t, err)
 		require.Empty(t, continued.Blockers)
 		require.Empty(t, continued.RebuiltTopics())

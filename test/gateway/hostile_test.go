@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	st "github.com/causeway-mirror/causeway/test/switchtest"
@@ -232,9 +233,10 @@ func (s attackedSite) awaitEvents() {
 	require.NoError(s.t, s.apps.AwaitProgress(s.t.Context(), named(s.running, "idempotent|cooperative|manual")))
 }
 
+// acceptFlags accepts the risks of some reasons.
 func acceptFlags(codes []string) (flags []string) {
 	for _, code := range codes {
-		flags = append(flags, "--accept", code)
+		flags = append(flags, "--accept", string(status.Code(code).Risk()))
 	}
 	return flags
 }

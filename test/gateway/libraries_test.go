@@ -184,7 +184,7 @@ func (r *libraryRun) switchClusters(name string) {
 	command := []string{"promote", "--reverse", "--to", r.standbyName()}
 	var accepted []string
 	if len(r.controls) > 0 { // the switch shows that these clients really fail
-		accepted = []string{"--accept", "protocol_unsupported,access_denied_on_target,scram_user_missing"}
+		accepted = []string{"--accept", "clients_locked_out"}
 	}
 	r.awaitNoBlocker(accepted...)
 	outcomes := r.predict(name, command)

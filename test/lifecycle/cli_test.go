@@ -334,7 +334,7 @@ func (w *world) cutoverFlags(kind string, s selection) []string {
 	case !s.whole || !concernsOther:
 		return flags
 	case promotes(kind):
-		return append(flags, "--accept", "not_mirrored_back")
+		return append(flags, "--accept", riskOf("not_mirrored_back"))
 	}
 
 	var names []string
@@ -611,7 +611,8 @@ const (
 type condition struct {
 	Code, Severity, Message, Remedy, Failover, Effect string
 	Subjects                                          []string
-	Acceptable                                        bool
+	Risk                                              string
+	Acceptable, Accepted                              bool
 }
 
 type groupReport struct {
@@ -631,6 +632,7 @@ type plan struct {
 	Reverse, Rebuild   bool
 	WholeRoute         bool `json:"whole_route"`
 	Topics, Remaining  []string
+	Accept             []string
 	Blockers, Warnings []condition
 	Groups             []groupReport
 	Decisions          decisions
@@ -700,23 +702,25 @@ const stoppedNotice = "may not be mirrored until"
 
 // cutoverResult is the outcome of a cutover command.
 type cutoverResult struct {
-	done, hung  bool
-	disturbed   bool
-	output      string
-	topics      []string // by their names in the model
-	planned     []string // like topics, but from the later dry run if previewed is set
-	blockers    []condition
-	decisions   decisions
-	codes       []string // of the blockers
-	previewed   bool     // the command has reported no blockers, so they are those of a later dry run without --accept
-	refusedWith []string // the codes that the command has printed, if it has started no plan
-	acceptable  []string // the codes, if the operator can accept all blockers
-	remedies    []remedy
-	stopped     bool            // the topics may not be mirrored until the operator repeats the rebuild
-	purged      bool            // the export has failed, because records of a gap were deleted
-	inexact     []string        // the topics for which a blocker announces duplicates
-	exported    exportedRecords // nil without an export
-	announced   []uniqueRange   // see announcedRanges
+	done, hung    bool
+	disturbed     bool
+	output        string
+	topics        []string // by their names in the model
+	planned       []string // like topics, but from the later dry run if previewed is set
+	blockers      []condition
+	warnings      []condition
+	acceptedRisks []string
+	decisions     decisions
+	codes         []string // of the blockers
+	previewed     bool     // the command has reported no blockers, so they are those of a later dry run without --accept
+	refusedWith   []string // the codes that the command has printed, if it has started no plan
+	acceptable    []string // the codes, if the operator can accept all blockers
+	remedies      []remedy
+	stopped       bool            // the topics may not be mirrored until the operator repeats the rebuild
+	purged        bool            // the export has failed, because records of a gap were deleted
+	inexact       []string        // the topics for which a blocker announces duplicates
+	exported      exportedRecords // nil without an export
+	announced     []uniqueRange   // see announcedRanges
 }
 
 // cutoverArgs returns a command line. A failback writes its export to a file, unless that is "".
@@ -728,18 +732,22 @@ func (w *world) cutoverArgs(kind string, s selection, accept []string, export st
 	if mayRebuild(kind) && !w.withoutExport && export != "" {
 		args = append(args, "--export-stranded", export)
 	}
-	if len(accept) > 0 {
-		args = append(args, "--accept", strings.Join(accept, ","))
+	if len(risksOf(accept)) > 0 {
+		args = append(args, "--accept", strings.Join(risksOf(accept), ","))
 	}
 	if kind == failover && w.has("unchecked-groups") {
-		args = append(args, "--accept", groupsNotChecked)
+		args = append(args, "--accept", riskOf(groupsNotChecked))
 	}
 	return args
 }
 
 // dryRun runs a command with --dry-run. Its export does not count as a saved copy of a record.
-func (w *world) dryRun(kind string, s selection, accept []string) (report plan) {
-	args := append(w.cutoverArgs(kind, s, accept, w.path(w.unique("dry-run"))), "--dry-run")
+func (w *world) dryRun(kind string, s selection, accept []string) plan {
+	return w.readPlan(append(w.cutoverArgs(kind, s, accept, w.path(w.unique("dry-run"))), "--dry-run"))
+}
+
+// readPlan runs a command that prints a plan as JSON.
+func (w *world) readPlan(args []string) (report plan) {
 	_ = json.Unmarshal(w.command(args...)().stdout, &report) // the report then has no state
 	return report
 }
@@ -761,7 +769,7 @@ func refusalCodes(out output) (codes []string) {
 func expiredBlockers(out output, remaining []condition) (expired []condition) {
 	for _, code := range without(refusalCodes(out), codesOf(remaining)...) {
 		if code == "gateway_bypassed" || code == "gateway_clients_unknown" {
-			expired = append(expired, condition{Code: code, Acceptable: strings.Contains(out.text, "--accept "+code)})
+			expired = append(expired, condition{Code: code, Acceptable: strings.Contains(out.text, "--accept "+riskOf(code))})
 		}
 	}
 	return expired
@@ -813,6 +821,8 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		result.planned = modelNames(p.Topics)
 		result.decisions = p.Decisions
 		result.blockers = p.Blockers
+		result.warnings = p.Warnings
+		result.acceptedRisks = p.Accept
 		result.announced = announcedRanges(out)
 		result.refusedWith = refusalCodes(out)
 		for _, b := range p.Blockers {

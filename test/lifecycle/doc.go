@@ -42,6 +42,7 @@
 //     and compatibility level of the topics. A registry outage delays no record, and blocks no failover. When the faults end
 //     and all topics are on one cluster, its registry is writable, and a standby has all IDs and the mode IMPORT. Every
 //     condition of schema sync has a cause.
+//  15. Accepting some risks never lets a blocker of another risk pass.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`. If a
 // route was ready then, and applications have only used it normally since, no report excuses a flaw: a promote has no blocker,

@@ -96,6 +96,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	check := w.expectBlockers(kind, s)
 	result = w.attempt(kind, s, nil, synced)
 	check(result)
+	w.checkRisksAreSeparate(kind, s, result)
 	if kind == failover {
 		w.checkMovedGroups(s, result)
 	}
@@ -383,6 +384,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	w.giveUpAnnounced(result, accept)
 	w.checkAgreement(read, result)
+	w.checkCovered(kind, s, result)
 	w.steady = w.steady && len(result.refusedWith) > 0
 	if !result.done {
 		w.lastRefusal = result.output

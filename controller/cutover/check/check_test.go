@@ -78,13 +78,13 @@ func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
 	t.Parallel()
 	blockers := func(reachedBy string, sourceErr error, accept ...status.Code) []finding.Finding {
 		o := &observe.Observation{Status: &status.Status{SourceReachedBy: reachedBy}, Source: &logscan.Snapshot{Err: sourceErr}, Target: &logscan.Snapshot{}}
-		return SourceLost(o, accept, false).List(finding.Context{Accepted: accept}, finding.Waits, finding.Fails)
+		return SourceLost(o, status.RisksOf(accept...), false).List(finding.Context{Accepted: status.RisksOf(accept...)}, finding.Waits, finding.Fails)
 	}
 	refused := blockers("b", context.DeadlineExceeded)
 	require.Len(t, refused, 1)
 	require.Equal(t, status.SourceReachable, refused[0].Code)
 	require.Empty(t, blockers("b", context.DeadlineExceeded, status.SourceReachable))
-	require.NotEmpty(t, blockers("b", context.DeadlineExceeded, status.RecordsMissing), "a code accepts only its own blocker")
+	require.NotEmpty(t, blockers("b", context.DeadlineExceeded, status.KnownGaps), "a risk accepts only its own blocker")
 	require.Empty(t, blockers("", context.DeadlineExceeded))
 	require.Empty(t, blockers("b", observe.ErrNotRead), "a failover that has started does not depend on the source")
 }
@@ -93,7 +93,7 @@ func TestFillersBetweenRecordsDelayOnlyTheirTopic(t *testing.T) {
 	t.Parallel()
 	checkpoint := offsets.NotStarted(orders())
 	checkpoint.Padding = offsets.Padding{ProducerID: 7, CopyTo: 2}
-	accepted := []status.Code{status.PartitionPadding, status.FillersBetweenRecords}
+	accepted := status.Accepted{status.RiskRecordsLost, status.RiskRecordsDiffer}
 	for _, filler := range []error{errors.New("a filler"), nil} {
 		observed := drained()
 		observed.Source = &logscan.Snapshot{Err: observe.ErrNotRead}

@@ -84,7 +84,7 @@ func DecideMirroredBack(observed *observe.Observation, name string) (decision De
 // DecisionFacts is what Decide needs to know about a topic apart from its logs.
 type DecisionFacts struct {
 	SourceConfigs, TargetConfigs map[string]string // the effective configs; nil if unknown
-	Accepted                     []status.Code
+	Accepted                     status.Accepted
 	Now                          time.Time
 }
 
@@ -123,12 +123,12 @@ func Decide(measured *gaps.Measurement, name string, facts DecisionFacts) Decisi
 			continue
 		}
 		decision.Codes = append(decision.Codes, one.code)
-		if slices.Contains(facts.Accepted, one.code) {
+		if facts.Accepted.Covers(one.code) {
 			one.text += " (accepted)"
 		} else {
 			decision.Action = Rebuilt
 		}
-		reasons = append(reasons, string(one.code)+": "+one.text)
+		reasons = append(reasons, string(one.code.Risk())+": "+one.text)
 	}
 	decision.Reason = cmp.Or(strings.Join(reasons, "; "), "no reason for a rebuild was found")
 	return decision
@@ -141,12 +141,12 @@ func targetRecreated(measured *gaps.Measurement, name string) string {
 	return ""
 }
 
-func inexactOffsets(measured *gaps.Measurement, name string, accepted []status.Code) string {
+func inexactOffsets(measured *gaps.Measurement, name string, accepted status.Accepted) string {
 	for _, p := range measured.Source.Partitions(name) {
 		if at := measured.Boundaries[p]; at.Inexact {
 			return at.Reason
 		}
-		if measured.Hanging(p) && slices.Contains(accepted, status.OpenTransaction) { // otherwise the plan waits for its end
+		if measured.Hanging(p) && accepted.Covers(status.OpenTransaction) { // otherwise the plan waits for its end
 			return "a hanging transaction hides the last mirrored records"
 		}
 	}

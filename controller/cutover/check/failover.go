@@ -14,7 +14,7 @@ import (
 
 // SourceLost checks that the source is unreachable and that a failover is possible, and warns of missing records.
 // See Failover for flushed.
-func SourceLost(observed *observe.Observation, accepted []status.Code, flushed bool) (found finding.Set) {
+func SourceLost(observed *observe.Observation, accepted status.Accepted, flushed bool) (found finding.Set) {
 	reachable := finding.Refuses.On(status.SourceReachable).UnlessAccepted()
 	worker := observed.Status.SourceReachedBy
 	if err := observed.Source.Err; err == nil {
@@ -31,12 +31,12 @@ func SourceLost(observed *observe.Observation, accepted []status.Code, flushed b
 // Failover reports what would refuse or delay a failover if the source were lost. The status shows the same result, so
 // every such rule belongs here, or in gateways.CheckSwitch. flushed is true after the first step of a failover, which
 // has waited for the spill files and has reported those that remain.
-func Failover(observed *observe.Observation, accepted []status.Code, flushed bool) finding.Set {
+func Failover(observed *observe.Observation, accepted status.Accepted, flushed bool) finding.Set {
 	return WithFailoverOfGroups(FailoverOfLogs(observed, accepted, flushed), observed, accepted)
 }
 
 // FailoverOfLogs is the part of Failover that does not depend on Observation.Groups.
-func FailoverOfLogs(observed *observe.Observation, accepted []status.Code, flushed bool) finding.Set {
+func FailoverOfLogs(observed *observe.Observation, accepted status.Accepted, flushed bool) finding.Set {
 	found := Target(observed)
 	if len(found) > 0 {
 		return found
@@ -66,7 +66,7 @@ func FailoverOfLogs(observed *observe.Observation, accepted []status.Code, flush
 }
 
 // WithFailoverOfGroups adds the rest of Failover to a copy of the result of FailoverOfLogs.
-func WithFailoverOfGroups(ofLogs finding.Set, observed *observe.Observation, accepted []status.Code) finding.Set {
+func WithFailoverOfGroups(ofLogs finding.Set, observed *observe.Observation, accepted status.Accepted) finding.Set {
 	if Unreachable(ofLogs) {
 		return slices.Clone(ofLogs)
 	}

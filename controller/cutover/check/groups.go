@@ -222,7 +222,7 @@ func Applications(observed *observe.Observation, ignored []status.Ignore) (items
 // WholeApplications delays all topics of an application while one of them is delayed. The application could run on
 // neither cluster if the plan then timed out. A topic is delayed if it is pending, but not observed.
 func WholeApplications(
-	observed *observe.Observation, pending func(topic string) bool, accepted []status.Code,
+	observed *observe.Observation, pending func(topic string) bool, accepted status.Accepted,
 ) (found finding.Set) {
 	if observed.Groups == nil {
 		return nil

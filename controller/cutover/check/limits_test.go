@@ -30,7 +30,7 @@ func TestEffectOfALimitOnThePromoteOfOneTopic(t *testing.T) {
 			var effect finding.Effect
 			for _, item := range Limits(observed, []status.Condition{limit}, false) {
 				effect = item.Effect
-				require.Equal(t, finding.Warns, item.EffectWith([]status.Code{limit.Code}))
+				require.Equal(t, finding.Warns, item.EffectWith(status.RisksOf(limit.Code)))
 			}
 			require.Equal(t, want, effect, limit)
 		}

@@ -174,14 +174,14 @@ func TestResolve(t *testing.T) {
 
 func TestRefusalKeepsTheOptionsOfTheRequest(t *testing.T) {
 	t.Parallel()
-	accepted := []status.Code{status.Lagging}
+	accepted := status.Accepted{status.RiskRecordsLost}
 	decision, err := Resolve(Route{Name: "r", Source: "a", Target: "b", Reverse: directionOf(t, "x:mirrored")}, cutover.Request{
 		Options: cutover.Options{Kind: cutover.Promote, Reverse: true, Accept: accepted, TimeoutSeconds: 30},
 		Topics:  []string{"x.*"},
 	})
 	require.NoError(t, err)
 	require.Contains(t, decision.Blockers[0].Remedy,
-		"`causeway promote --reverse --to a --topics 'x.*' --accept lagging --timeout 30s --route r`")
+		"`causeway promote --reverse --to a --topics 'x.*' --accept records_lost --timeout 30s --route r`")
 }
 
 func TestRefusalListsItsCommands(t *testing.T) {

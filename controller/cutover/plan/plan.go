@@ -34,7 +34,7 @@ type Step struct {
 }
 
 // Blocked reports whether findings keep all topics at the step.
-func (s *Step) Blocked(found finding.Set, accepted []status.Code) bool {
+func (s *Step) Blocked(found finding.Set, accepted status.Accepted) bool {
 	return found.Blocks(accepted) || s.Together && len(found.Delayed(accepted)) > 0
 }
 
