@@ -87,6 +87,7 @@ func (d *Discoverer) Refresh(ctx context.Context) error {
 	if d.config.Load().Interval > 0 {
 		return d.discover(ctx)
 	}
+	start := time.Now()
 	source, err := d.source.Counts(ctx)
 	if err != nil {
 		return fmt.Errorf("list the source's topics: %w", err)
@@ -97,6 +98,7 @@ func (d *Discoverer) Refresh(ctx context.Context) error {
 		report.leaving = namesOf(missing)
 	}
 	d.selection.check(ctx, source, report)
+	d.selection.recordListing(start, source)
 	return nil
 }
 
@@ -121,6 +123,7 @@ func (d *Discoverer) discover(ctx context.Context) error {
 				Message:  "topic discovery has recovered",
 			})
 		}
+		d.selection.recordListing(start, d.selection.report.Load().listed)
 	case ctx.Err() == nil && d.isIdle(ctx): // the old source may be switched off
 		d.selection.failure.Store(nil)
 	case ctx.Err() == nil:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 const mirroredKey = "mirrored topics"
 
 // Selection holds the result of the latest topic discovery: which source topics are not mirrored, and why. The Discoverer
-// updates it. Its exported methods do no I/O.
+// updates it. Its exported methods do no I/O, except List.
 type Selection struct {
 	events    *events.Log
 	cluster   coordination.Cluster
@@ -32,6 +33,9 @@ type Selection struct {
 	report     atomic.Pointer[discoveryReport]  // never nil
 	failure    atomic.Pointer[status.Condition] // why the last discovery failed; nil if it succeeded
 	validUntil atomic.Pointer[time.Time]        // when the last result expires; nil until a discovery has succeeded
+
+	recording sync.Mutex // allows one change of listing at a time
+	listing   atomic.Pointer[Listing]
 }
 
 // discoveryReport is the result of the last discovery that could list the topics of the source cluster.

@@ -54,6 +54,7 @@ type memory struct {
 	firstSeen    map[string]time.Time // when the step "ready" first had each topic
 	unreleased   finding.Set          // the latest result of awaitMembers, for the report of a later attempt
 	transactions openTransactions
+	pausedAt     time.Time // when this leader began the hold; zero if an earlier leader did
 	heldAt       time.Time // when all gateways had first confirmed HoldAll; holdAll then requests the surveys
 	held         heldLogs
 

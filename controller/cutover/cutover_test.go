@@ -407,19 +407,19 @@ func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 		"lost records":  {intact, "orders", status.TargetLostRecords, -1},
 	} {
 		p := status.UnknownPartition(orders())
-		p.RecoveryPointSeconds = 0
 		p.Add(test.code, "")
 		var r Readiness
 		r.setForecast(&observe.Observation{
 			Topics: map[string]observe.Topic{"orders": {Target: test.topic, Partitions: 1}}, Partitions: []route.Partition{orders()},
 			Status:      &status.Status{Partitions: status.Partitions{&p}},
+			StatusAt:    time.Now(),
 			Promotions:  &topicstate.Table{},
 			Checkpoints: map[route.Partition]*offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
 			Source:      logscan.Describe(t.Context(), source.Client, []string{"orders"}, time.Minute),
 			Target:      logscan.Describe(t.Context(), test.target.Client, []string{test.topic}, time.Minute),
 		}, nil)
 		require.Equal(t, test.want, r.Totals.Missing, name)
-		require.EqualValues(t, test.want, r.RecoveryPointSeconds, name)
+		require.Equal(t, test.want < 0, r.Totals.RecoveryPoint.IsZero(), name)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/finding"
@@ -45,6 +46,9 @@ type planData struct {
 	// GroupCount is the length of Report.Groups, or -1 if the groups were not checked. It is stored apart from that list,
 	// so that a list that cannot be read does not count as empty.
 	GroupCount int `json:"group_count,omitempty"`
+	// AllTopicsUntil is status.Status.AllTopicsUntil at the last sync of the groups.
+	AllTopicsUntil       time.Time `json:"all_topics_until,omitzero"`
+	ClientsPausedSeconds float64   `json:"clients_paused_seconds,omitempty"`
 	// CompanionAdvice is the last sentence of Next.
 	CompanionAdvice string `json:"companion_advice,omitempty"`
 	// Topics has an entry for each topic of the plan, by its name on the source.
@@ -140,6 +144,10 @@ func (d planData) Clone() planData {
 func (d planData) Summarized() planData {
 	d.Totals.Topics = len(d.Topics)
 	d.Totals.setPartitions(d.Partitions)
+	d.Totals.RecoveryPoint = d.recoveryPointOf(d.Topics)
+	if d.WholeRoute || len(d.Patterns) == 0 {
+		d.Totals.RecoveryPoint = status.Earliest(d.Totals.RecoveryPoint, d.AllTopicsUntil)
+	}
 	d.Totals.setGroups(d.Groups)
 	if !d.knowsGroups() {
 		d.Totals.Groups = groupsync.Unknown
@@ -201,5 +209,7 @@ func describe(stored *storedPlan) Plan {
 		Totals:     totals,
 		Next:       stored.Data.Next,
 		Report:     stored.Data.Report,
+
+		ClientsPausedSeconds: stored.Data.ClientsPausedSeconds,
 	}
 }

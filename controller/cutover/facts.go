@@ -125,6 +125,7 @@ func (p *Promotion) statuses(outcome status.Condition) []status.Expected {
 
 		out := &all[i]
 		*out = status.Expected{Source: at.source(), TargetTopic: at.TargetTopic, RecoveryPointSeconds: -1, Measured: &measured}
+		out.CompleteUntil = p.RecoveryPoint
 		out.Conditions = []status.Condition{outcome.Code.OfPartition(at.source(), outcome.Message).From(outcome.Since)}
 		if !p.FailedBack && p.Retired.IsZero() && at.Missing < 0 {
 			out.Add(status.StrandedUnknown, "")

@@ -218,11 +218,14 @@ func (d *drainer) checkGroups(ctx context.Context, try *attempt) error {
 	return nil
 }
 
-// reportGroups adds where the groups resume to the report, and updates the partition counts of the plan.
+// reportGroups adds where the groups resume to the report, and updates the partition counts of the plan. This is the last
+// observation that a promote makes of the source, so it also sets the recovery points.
 func reportGroups(_ context.Context, try *attempt) error {
 	observed := try.undelayed()
 	try.addGroups(observed.Groups, observed.Selects)
 	maps.Copy(try.data.Topics, observed.Topics)
+	try.data.setRecoveryPoints(observed.IfPromoted())
+	try.data.AllTopicsUntil = observed.Status.AllTopicsUntil()
 	return nil
 }
 
@@ -257,7 +260,8 @@ func (s *stopper) stopTopics(ctx context.Context, try *attempt) error {
 		}
 		records := observed.IfPromoted()
 		now := time.Now().UTC()
-		for _, record := range records {
+		for name, record := range records {
+			record.RecoveryPoint = observed.RecoveryPoint(name, try.data.RecoveryPoints[name])
 			record.Kind = string(try.data.Kind)
 			record.Plan = try.Plan.ID
 			record.At = now
@@ -486,6 +490,10 @@ func (f *fencer) reportOffsets(ctx context.Context, try *attempt, observed *obse
 
 	promoted := f.records.Table().Select(observed.Selects)
 	try.data.setPartitions(promoted, observed.WithGaps(f.gaps.Known()))
+	try.data.setRecoveryPoints(promoted)
+	if try.procedure.Move.Forced {
+		try.data.boundRepeats(!try.data.WithSource)
+	}
 	try.add(check.Gaps(observed.WithGaps(f.gaps.Known()), finding.Warns))
 	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven})
 	try.add(check.UnknownTails(promoted, try.procedure.Move.Forced))

@@ -27,7 +27,10 @@ func (r *topicReader) observeWithForecast(ctx context.Context, try *attempt) (*o
 		return nil, err
 	}
 	try.data.WithSource = observed.Source.Err == nil
-	try.data.setPartitions(observed.IfPromoted(), observed)
+	forecast := observed.IfPromoted()
+	try.data.setPartitions(forecast, observed)
+	try.data.setRecoveryPoints(forecast)
+	try.data.AllTopicsUntil = observed.Status.AllTopicsUntil()
 	return observed, nil
 }
 

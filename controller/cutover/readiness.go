@@ -28,10 +28,8 @@ type Readiness struct {
 	SourceReachable bool      `json:"source_reachable"`
 	// InventoryReadAt is when the inventory was last read. It is zero if this leader has never read it.
 	InventoryReadAt time.Time `json:"inventory_read_at,omitzero"`
-	// RecoveryPointSeconds is the age of the oldest record that is not on the target, or -1 if it is unknown.
-	RecoveryPointSeconds float64 `json:"recovery_point_seconds"`
-	// RecoveryPointRecords is the number of offsets that are not on the target, or -1 if it is unknown.
-	RecoveryPointRecords int64 `json:"recovery_point_records"`
+	// RecoveryPoints is like Report.RecoveryPoints.
+	RecoveryPoints map[string]time.Time `json:"recovery_points,omitempty"`
 
 	Totals         Totals `json:"totals"` // of the topics that are not promoted
 	PromotedTopics int    `json:"promoted_topics"`
@@ -99,6 +97,9 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 	result.At = time.Now().UTC()
 	result.setVerdict(&verdict.Route)
 	result.setForecast(observed, synced)
+	if len(patterns) == 0 {
+		result.Totals.RecoveryPoint = status.Earliest(result.Totals.RecoveryPoint, verdict.AllTopicsUntil())
+	}
 	return result, nil
 }
 
@@ -132,32 +133,24 @@ func (r *Readiness) setVerdict(verdict *status.Route) {
 // setForecast sets what a failover of the observed topics would leave behind. synced is nil if group sync is off.
 func (r *Readiness) setForecast(observed *observe.Observation, synced *groupsync.Status) {
 	promoted := observed.IfPromoted()
-	reported := make(status.Partitions, len(observed.Partitions))
-	for i, p := range observed.Partitions {
-		reported[i] = observed.Reported(p)
-		if observed.TargetLost(p) {
-			reported[i] = new(*reported[i])
-			reported[i].RecoveryPointSeconds = -1
-		}
-		if observe.Sending(reported[i]) { // the stored checkpoint is a few seconds old
+	for _, p := range observed.Partitions {
+		if reported := observed.Reported(p); observe.Sending(reported) { // the stored checkpoint is a few seconds old
 			cut := &promoted[p.Topic].Partitions[p.Partition]
-			cut.Source = max(cut.Source, reported[i].Acked)
+			cut.Source = max(cut.Source, reported.Acked)
 		}
 	}
 	r.Totals.setPartitions(withDifferences(partitionsOf(promoted), observed))
 	for i := range r.Problems {
 		r.Totals.noteFinding(r.Problems[i].Code)
 	}
-	r.RecoveryPointRecords = r.Totals.Missing
-	r.RecoveryPointSeconds = status.Sum(reported).RecoveryPointSeconds
-	if status.Has(r.Problems, status.TargetDeletedRecords) {
-		r.RecoveryPointSeconds = -1
-	}
+	var forecast Report
+	forecast.setRecoveryPoints(promoted)
+	r.RecoveryPoints = forecast.RecoveryPoints
+	r.Totals.RecoveryPoint = forecast.recoveryPointOf(observed.Topics)
 	r.SourceReachable = observed.Source.Err == nil || observed.Status.SourceReachedBy != ""
 
 	r.GroupSync = synced != nil
 	r.Groups = []Group{}
-	var forecast Report
 	forecast.addGroups(observe.GroupsIn(synced, observed.Selects))
 	r.Totals.setGroups(forecast.Groups)
 	for _, g := range forecast.Groups {

@@ -53,7 +53,8 @@ type Plan struct {
 	Started  time.Time `json:"started,omitzero"`
 	Deadline time.Time `json:"deadline,omitzero"` // for the steps that change nothing
 	Finished time.Time `json:"finished,omitzero"`
-	// ClientsPausedSeconds is for how long the gateways have paused their clients. It is 0 if they have not.
+	// ClientsPausedSeconds is the time from the first request to pause the clients until the gateways have resumed them on
+	// the other cluster. It is 0 until then, and -1 if the leader has changed in between.
 	ClientsPausedSeconds float64 `json:"clients_paused_seconds,omitempty"`
 
 	Topics    []string         `json:"topics"`    // the source topics, sorted
@@ -184,6 +185,58 @@ func (r *Report) setPartitions(promoted map[string]*topicstate.Promotion, observ
 	slices.SortFunc(r.Partitions, func(a, b Partition) int { return a.source().Compare(b.source()) })
 }
 
+// setRecoveryPoints replaces the recovery points of some topics in a report.
+func (r *Report) setRecoveryPoints(promoted map[string]*topicstate.Promotion) {
+	points := maps.Collect(maps.All(r.RecoveryPoints))
+	for name, record := range promoted {
+		points[name] = record.RecoveryPoint
+	}
+	maps.DeleteFunc(points, func(_ string, point time.Time) bool { return point.IsZero() })
+	r.RecoveryPoints = points
+}
+
+// recoveryPointOf returns the recovery point of some topics together, or the zero time.
+func (r *Report) recoveryPointOf(topics map[string]observe.Topic) (earliest time.Time) {
+	for name := range topics {
+		point, known := r.RecoveryPoints[name]
+		if !known {
+			return time.Time{}
+		}
+		earliest = status.Earliest(cmp.Or(earliest, point), point)
+	}
+	return earliest
+}
+
+// boundRepeats raises RepeatsAtMost to the cutover offsets. The mirror may have copied more records since the last round of
+// group sync, and a group may have read them on the source. stale is true if that round has not read the source.
+func (r *Report) boundRepeats(stale bool) {
+	ends := make(map[route.Partition]route.Offset, len(r.Partitions))
+	for i := range r.Partitions {
+		ends[r.Partitions[i].source()] = r.Partitions[i].TargetOffset
+	}
+
+	groups := slices.Clone(r.Groups)
+	changed := false
+	for i := range groups {
+		group := &groups[i]
+		group.Partitions = slices.Clone(group.Partitions)
+		for j := range group.Partitions {
+			row := &group.Partitions[j]
+			unread := int64(ends[route.Partition{Topic: row.Topic, Partition: row.Partition}] - row.TargetOffset)
+			measured := !stale && row.Repeats != groupsync.Unknown
+			if !measured && row.TargetOffset >= 0 && row.RepeatsAtMost != groupsync.Unknown && unread > row.RepeatsAtMost {
+				group.Effect = group.Plus(groupsync.Effect{Repeats: groupsync.Unknown, RepeatsAtMost: unread - row.RepeatsAtMost})
+				row.Repeats = groupsync.Unknown
+				row.RepeatsAtMost = unread
+				changed = true
+			}
+		}
+	}
+	if changed { // a new list is stored again
+		r.Groups = groups
+	}
+}
+
 // Totals summarizes the partitions and groups of a plan.
 type Totals struct {
 	Topics      int `json:"topics"`
@@ -193,7 +246,8 @@ type Totals struct {
 
 	groupsync.Effect // the total of all groups
 
-	// RecoveryPoint is the earliest of Report.RecoveryPoints. It is zero if that is unknown for a topic.
+	// RecoveryPoint is the earliest of Report.RecoveryPoints. It is zero if that is unknown for a topic. For a whole route, it
+	// also covers the selected topics that have no copy, so it can be earlier.
 	RecoveryPoint time.Time `json:"recovery_point,omitzero"`
 
 	// Missing is the sum of Partition.Missing, or -1 if that is unknown for any partition.
@@ -355,6 +409,8 @@ type Promotion struct {
 	Kind        Kind      `json:"kind"` // Promote or Failover
 	Plan        string    `json:"plan"` // the ID of the plan
 	At          time.Time `json:"at"`
+	// RecoveryPoint is that of the plan's report. It is zero if it is unknown.
+	RecoveryPoint time.Time `json:"recovery_point,omitzero"`
 	// Generation grows with each cutover of the topic.
 	Generation int64 `json:"generation"`
 	// FailedBack is true if a failback has handed the topic to the opposite direction.
@@ -382,17 +438,18 @@ func listPromotions(state *topicstate.Table) []Promotion {
 		parts := append([]Partition{}, partitionsOf(map[string]*topicstate.Promotion{name: record})...)
 		totals.setPartitions(parts)
 		all = append(all, Promotion{
-			Topic:       name,
-			TargetTopic: record.Target,
-			Kind:        Kind(record.Kind),
-			Plan:        record.Plan,
-			At:          record.At,
-			Generation:  record.Generation,
-			FailedBack:  stageOf(record) == StageFailedBack,
-			Retired:     record.RetiredAt,
-			Stranded:    totals.Missing,
-			Partitions:  parts,
-			written:     record.Written(),
+			Topic:         name,
+			TargetTopic:   record.Target,
+			Kind:          Kind(record.Kind),
+			Plan:          record.Plan,
+			At:            record.At,
+			RecoveryPoint: record.RecoveryPoint,
+			Generation:    record.Generation,
+			FailedBack:    stageOf(record) == StageFailedBack,
+			Retired:       record.RetiredAt,
+			Stranded:      totals.Missing,
+			Partitions:    parts,
+			written:       record.Written(),
 		})
 	}
 	return all

@@ -146,6 +146,9 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	} else {
 		d.data.Reverse = false
 		d.data.setPartitions(d.chosen.finished, nil)
+		if d.req.Kind.HasDestination() {
+			d.data.setRecoveryPoints(d.chosen.finished)
+		}
 		d.data.Next = adviceFor(&d.data, d.leader.pair.directions(), d.leader.registry.View())
 		report = describe(plan.NewDone(d.data, names))
 	}

@@ -442,6 +442,9 @@ func hold(
 	if next.Forced { // the first step of a failover may last until the plan's deadline
 		deadline = time.Now().Add(gateways.HoldTimeout)
 	}
+	if registry.View().Phase(try.Plan.ID) == "" {
+		try.memory.pausedAt = time.Now()
+	}
 	return registry.Hold(ctx, try.data.Generation, next, deadline)
 }
 
@@ -642,8 +645,19 @@ func (s *switcher) switchClients(ctx context.Context, try *attempt) error {
 		s.announceSwitch(try)
 	}
 	try.add(try.data.timeoutPolicy().AwaitResumed(ctx, s.registry, s.stopTimeout))
+	if try.data.ClientsPausedSeconds == 0 {
+		try.data.ClientsPausedSeconds = try.memory.pausedSeconds()
+	}
 	_ = s.events.Flush(ctx) // before the step is stored; after an error, the next flush retries
 	return nil
+}
+
+// pausedSeconds returns Plan.ClientsPausedSeconds for a pause that ends now. It does not compare the clocks of two leaders.
+func (m *memory) pausedSeconds() float64 {
+	if m.pausedAt.IsZero() {
+		return -1
+	}
+	return max(time.Since(m.pausedAt).Round(time.Millisecond), time.Millisecond).Seconds()
 }
 
 func (s *switcher) announceSwitch(try *attempt) {

@@ -125,7 +125,7 @@ func TestStreamsApplicationWaitsOnlyForItsOwnTopics(t *testing.T) {
 	r.more["invoices"] = Topic{Target: "invoices", Partitions: 1, Suspended: map[int32]string{0: "halted"}}
 	r.expect(50, Earlier)
 	require.Equal(t, route.Offset(60), r.target.offset("billing-v2"))
-	require.Equal(t, Effect{Repeats: 10}, r.billing(Request{}).Effect)
+	require.Equal(t, Effect{Repeats: 10, RepeatsAtMost: 10}, r.billing(Request{}).Effect)
 	r.setLog("invoices", 30, 20)
 	r.expect(60, Exact)
 }
@@ -324,7 +324,8 @@ func TestOffsetInACopyStaysTranslatedWithoutTheSource(t *testing.T) {
 		g := r.billing(Request{})
 		part, reads := g.In(func(string) bool { return false })
 		require.True(t, reads)
-		require.Equal(t, Effect{Repeats: Unknown}, part.Effect)
+		require.Zero(t, part.Skips)
+		require.EqualValues(t, Unknown, part.Repeats)
 		r.restart()
 	}
 }

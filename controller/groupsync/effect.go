@@ -8,7 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Unknown is the value of Effect.Skips or Effect.Repeats if the amount is not known. It may be 0.
+// Unknown is the value of a field of Effect if the amount is not known. It may be 0.
 const Unknown = -1
 
 // Effect is what would happen if a group moved to the target now, compared with its committed offset on the source. The
@@ -17,10 +17,12 @@ const Unknown = -1
 type Effect struct {
 	Skips   int64 `json:"skips"`   // the group has not read them, and would not read them on the target
 	Repeats int64 `json:"repeats"` // the group has read them, and would read them again
+	// RepeatsAtMost equals Repeats if that is known. Otherwise it counts the offsets that the group would read on the target.
+	RepeatsAtMost int64 `json:"repeats_at_most"`
 }
 
 // UnknownEffect returns the effect of a group whose offsets are not known.
-func UnknownEffect() Effect { return Effect{Unknown, Unknown} }
+func UnknownEffect() Effect { return Effect{Unknown, Unknown, Unknown} }
 
 func sum(a, b int64) int64 {
 	if a == Unknown || b == Unknown {
@@ -31,7 +33,7 @@ func sum(a, b int64) int64 {
 
 // Plus returns the total of two effects. A total is Unknown if one of its parts is.
 func (e Effect) Plus(other Effect) Effect {
-	return Effect{sum(e.Skips, other.Skips), sum(e.Repeats, other.Repeats)}
+	return Effect{sum(e.Skips, other.Skips), sum(e.Repeats, other.Repeats), sum(e.RepeatsAtMost, other.RepeatsAtMost)}
 }
 
 // Describe returns a text such as "skips 90" or "may skip, repeats 3". It is empty if both amounts are 0.
@@ -45,8 +47,27 @@ func (e Effect) Describe() string {
 		}
 	}
 	add("skip", e.Skips)
-	add("repeat", e.Repeats)
+	if e.Repeats == Unknown && e.RepeatsAtMost > 0 {
+		parts = append(parts, "repeats at most "+human.Count(e.RepeatsAtMost))
+	} else {
+		add("repeat", e.Repeats)
+	}
 	return strings.Join(parts, ", ")
+}
+
+// repeatsAtMost returns Effect.RepeatsAtMost of a finished row. A group cannot repeat more than it reads on the target. If its
+// offset is outside the log, auto.offset.reset may move it to the log start offset.
+func (s *sourcePartition) repeatsAtMost(row *Partition) int64 {
+	log := s.targetLog
+	switch {
+	case row.Repeats != Unknown:
+		return row.Repeats
+	case s.target.Partition < 0 || log.Err != nil:
+		return Unknown
+	case row.TargetOffset < log.Start || row.TargetOffset > log.End:
+		return int64(log.End - log.Start)
+	}
+	return int64(log.End - row.TargetOffset)
 }
 
 // effectAt is the one rule for all states and problems. It compares the offset that a group has on the target with the

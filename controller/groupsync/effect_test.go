@@ -58,7 +58,9 @@ func TestEffectOfMovingNow(t *testing.T) {
 			r := newRig(t)
 			row.change(r)
 			g := r.billing(Request{})
-			require.Equal(t, row.want, g.Effect)
+			require.Equal(t, row.want.Skips, g.Skips)
+			require.Equal(t, row.want.Repeats, g.Repeats)
+			require.GreaterOrEqual(t, g.RepeatsAtMost, max(g.Repeats, 0))
 			require.Equal(t, row.offset, r.target.offset("billing"))
 			require.Equal(t, row.want == Effect{}, g.State == Exact)
 			if name != "rejected commit" {

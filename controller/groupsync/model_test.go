@@ -141,6 +141,13 @@ func (m *model) sync(req Request) int64 {
 			check(id == 0 || !slices.Contains(reads, id), "a record is repeated", id)
 		}
 	}
+	var repeated int64
+	for _, id := range m.from.log[:max(0, m.from.offset("billing"))] {
+		if id != 0 && slices.Contains(reads, id) {
+			repeated++
+		}
+	}
+	check(row.RepeatsAtMost == Unknown || repeated <= row.RepeatsAtMost, "more records are repeated than the bound allows", 0)
 	check(row.State != Exact || row.Effect == Effect{}, "an exact row has an effect", 0)
 	check(row.State != Earlier || row.Skips == 0, "an earlier row skips", 0)
 	m.seen[string(row.State)]++

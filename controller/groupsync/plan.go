@@ -413,6 +413,7 @@ func (p *plan) finish(failures groups.Failures) {
 				row.TargetOffset = before.Offset
 			}
 		}
+		row.RepeatsAtMost = p.partition(row.source()).repeatsAtMost(row)
 		if !p.stale {
 			remembered.inSync[target] = row.TargetOffset >= 0 && !row.passed
 		}

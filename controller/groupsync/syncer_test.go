@@ -150,7 +150,7 @@ func TestClampedGroupIsCorrectedAfterRestartWithoutSource(t *testing.T) {
 	r.mirrored(0, 100, 0, 200)
 	r.expect(170, SourceUnavailable)
 	g, _ := r.round().Group("billing")
-	require.Equal(t, Effect{Repeats: Unknown}, g.Effect, "the group may have read further on the source")
+	require.Equal(t, Effect{Repeats: Unknown, RepeatsAtMost: 830}, g.Effect, "the group may have read further on the source")
 }
 
 func TestStaleCheckpointDoesNotDelayExactOffset(t *testing.T) {

@@ -91,7 +91,7 @@ func (m *Monitor) RecoveryPoint(p Progress) RecoveryPoint {
 		h = newHistory()
 	}
 	point := RecoveryPoint{Age: h.age(p)}
-	if !p.Halted { // the offset of a halted partition may refer to a deleted topic
+	if !p.Halted && !h.refersToOldLog(p) {
 		point.CompleteUntil, _ = h.bounds(h.position(p))
 	}
 	return point
@@ -213,7 +213,7 @@ type Progress struct {
 	LaggingSince time.Time
 	// CaughtUp is true if the worker is fetching and has copied all records up to the last stable offset.
 	CaughtUp bool
-	// Halted is true if the partition is halted. Acked may then refer to a deleted topic or to another target cluster.
+	// Halted is true if the partition is halted, and Acked may refer to a deleted topic or to another target cluster.
 	Halted bool
 	// SourceUnreachable is true if a worker cannot reach the source.
 	SourceUnreachable bool
@@ -243,6 +243,8 @@ type history struct {
 	listings []listing    // in ascending order of offset and of time
 	failed   bool         // the latest ListOffsets request failed
 	offset   route.Offset // the progress at the latest measurement; NoOffset if unknown
+	// shrunk is true if the log has ended before offset, and the progress has not changed since then.
+	shrunk bool
 	// record is the first record at or after the offset recordFrom. recordFrom is NoOffset if no record has been read.
 	record     logscan.First
 	recordFrom route.Offset
@@ -254,12 +256,14 @@ func newHistory() *history { return &history{offset: route.NoOffset, recordFrom:
 // the listing failed. observe reports whether the record at h.offset should be read from the source.
 func (h *history) observe(progress Progress, end route.Offset, now time.Time) (read bool) {
 	if progress.Acked >= 0 || progress.NeverStarted {
+		h.shrunk = h.refersToOldLog(progress)
 		h.offset = max(progress.Acked, 0)
 	}
 	h.failed = end < 0
 	if h.failed {
 		return false
 	}
+	h.shrunk = h.shrunk || end < h.offset
 	// A worker that has caught up is usually a few records behind the log end offset, because of new records and short
 	// transactions. Only a record that is still missing after a whole interval is worth a Fetch request.
 	_, seen := h.bounds(h.offset)
@@ -269,6 +273,12 @@ func (h *history) observe(progress Progress, end route.Offset, now time.Time) (r
 	}
 	offset := h.position(progress)
 	return offset >= 0 && offset < end && !h.hasRecord(offset) && (!progress.CaughtUp || !seen.IsZero())
+}
+
+// refersToOldLog reports whether the progress is from before a truncation or a recreation of the source's log. New records
+// then have offsets that seem to be copied. The worker of a paused partition does not notice that.
+func (h *history) refersToOldLog(p Progress) bool {
+	return h.shrunk && (p.Acked == h.offset || p.Acked < 0 && !p.NeverStarted)
 }
 
 func (h *history) setRecord(from route.Offset, r logscan.First) {

@@ -236,6 +236,7 @@ func (c *Collector) addOwnFacts(facts *status.Facts, known *reports.Snapshot, no
 	if last := c.lastVerdict.Load(); last != nil && last.at.Before(now) {
 		facts.CompleteAt = last.at
 		facts.Last = last.route
+		facts.ProvenEarlier = last.route.RecoveryPoint
 	}
 	if _, hasWorker := c.deps.Workers.LocalID(); !hasWorker {
 		return
@@ -260,6 +261,8 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 		facts.Groups = c.deps.Groups.Observation()
 	}
 
+	listing := term.Selection.Listing()
+	facts.Listed = listing.Listed
 	state := term.State()
 	if c.deps.Schemas != nil {
 		facts.Schemas = new(c.deps.Schemas.Observation(state.TopicNames()))
@@ -280,6 +283,10 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 
 	facts.CopyOnly = c.deps.CopyOnly()
 	c.addAssigned(facts, term, state, known, now)
+	for i := range facts.Expected {
+		p := &facts.Expected[i]
+		p.CompleteUntil = status.Latest(p.CompleteUntil, listing.CreatedAfter[p.Source])
+	}
 	c.addCutovers(facts, state.TopicNames())
 }
 

@@ -61,6 +61,7 @@ func (r *Progress) run(ctx context.Context) {
 	var measuring sync.WaitGroup
 	defer measuring.Wait()
 	measuring.Go(func() { r.recovery.Run(ctx, interval, r, lag.NewSource(r.deps.Source.Control), r.deps.Log) })
+	measuring.Go(func() { backoff.Every(ctx, interval, func() { r.listTopics(ctx, interval) }) })
 
 	if r.cfg.Group != "" {
 		publisher := lag.NewPublisher(r.cfg.Group, r.deps.Source.Groups, r.deps.Events)
@@ -69,6 +70,20 @@ func (r *Progress) run(ctx context.Context) {
 				publisher.Publish(ctx, state)
 			}
 		})
+	}
+}
+
+// listTopics advances the times of controller.Listing. Topic discovery does that too, but it is less frequent, and may be
+// disabled.
+func (r *Progress) listTopics(ctx context.Context, interval time.Duration) {
+	term, err := r.deps.Term()
+	if err != nil || time.Since(term.Selection.Listing().At) < interval/2 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lag.MaxInterval)
+	defer cancel()
+	if err := term.Selection.List(ctx); err != nil { // the status already reports an unreachable source
+		r.deps.Log.Debug("failed to list the topics of the source; retrying", "error", err)
 	}
 }
 

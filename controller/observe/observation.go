@@ -163,6 +163,34 @@ func (o *Observation) CompleteUntil() map[route.Partition]time.Time {
 	return times
 }
 
+// RecoveryPoint returns a time before which the target has every record of a topic, or the zero time. proven is the result of
+// an earlier observation, or zero.
+//
+// The checkpoints were read after StatusAt and before the logs. If they are at the log end offsets of the source, the target
+// therefore has every record from before StatusAt.
+func (o *Observation) RecoveryPoint(topic string, proven time.Time) time.Time {
+	count := o.Topics[topic].Partitions
+	drained := o.Source.Err == nil && len(o.Source.Topics[topic].Partitions) == int(count)
+	for n := range count {
+		p := route.Partition{Topic: topic, Partition: n}
+		checkpoint, started := o.Started(p)
+		changed := started && checkpoint.Fit(o.Source.StateOf(p), offsets.LogState{}).Source != offsets.LogUnchanged
+		if changed || o.TargetLost(p) {
+			return time.Time{}
+		}
+		log := o.Source.Of(p)
+		drained = drained && started && log.Err == nil && checkpoint.SourceOffset == log.End
+	}
+
+	if o.Status.VoidsProofs(topic) {
+		return time.Time{}
+	}
+	if drained {
+		proven = status.Latest(proven, status.RoundDown(o.StatusAt))
+	}
+	return status.Latest(proven, o.Status.RecoveryPointOf(topic))
+}
+
 // Started returns the checkpoint of a partition, and whether it has a source offset.
 func (o *Observation) Started(p route.Partition) (offsets.Checkpoint, bool) {
 	if c := o.Checkpoints[p]; c != nil {
@@ -248,7 +276,7 @@ func (o *Observation) OpenTransactions() map[route.Partition]route.Offset {
 func (o *Observation) IfPromoted() map[string]*topicstate.Promotion {
 	all := make(map[string]*topicstate.Promotion, len(o.Topics))
 	for name, topic := range o.Topics {
-		all[name] = &topicstate.Promotion{Target: topic.Target}
+		all[name] = &topicstate.Promotion{Target: topic.Target, RecoveryPoint: o.RecoveryPoint(name, time.Time{})}
 	}
 	for _, p := range o.Partitions {
 		record := all[p.Topic]

@@ -26,6 +26,8 @@ type Promotion struct {
 	SourceID route.TopicID `json:"source_topic_id"`
 	TargetID route.TopicID `json:"target_topic_id"`
 	Recorded bool          `json:"recorded"` // the workers are fenced, so each partition has its ending
+	// RecoveryPoint is a time before which the target has every record of the source. It is zero if it is unknown.
+	RecoveryPoint time.Time `json:"recovery_point,omitzero"`
 
 	Failback   string    `json:"failback,omitempty"` // the ID of the plan that has handed the topic to the opposite direction
 	RetiredAt  time.Time `json:"retired_at,omitzero"`

@@ -1529,6 +1529,7 @@ components:
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: Bytes spilled to disk that have not been written to the target yet.}
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         recovery_point_seconds: {type: number, minimum: -1, description: 'The maximum over the partitions, or -1 if the value of a partition is unknown.'}
+        recovery_point: {type: string, format: date-time, description: 'The target has every record that was written before this time, apart from known gaps. Absent if no such time is proven.'}
         lag_seconds: {type: number, description: 'The maximum over the partitions, or -1 if it is unknown.'}
         warnings: {type: array, description: One line for each warning and error other than the one in reason., items: {type: string}}
         offsets: {type: object, description: 'With route.preserve_offsets, the number of running partitions for each value of their offsets field.', additionalProperties: {type: integer}}
@@ -1581,6 +1582,7 @@ components:
         lag_records: {type: integer, format: int64, description: 'The sum over the partitions, or -1 if the lag of a partition is unknown.'}
         lag_seconds: {type: number, description: 'The maximum over the partitions, or -1 if it is unknown.'}
         recovery_point_seconds: {type: number, minimum: -1, description: 'The maximum over the partitions, or -1 if the value of a partition is unknown.'}
+        recovery_point: {type: string, format: date-time, description: 'The target has every record that was written before this time, apart from known gaps. Absent if no such time is proven.'}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
         partitions: {type: array, description: Present only in the response for a single topic., items: {$ref: '#/components/schemas/Partition'}}
@@ -1776,7 +1778,7 @@ components:
     Group:
       type: object
       description: The state, problem and reason are those of the worst partition. They are those of source_failure if no offset is known, or if an ACL is missing on the source.
-      required: [group, state, problem, reason, skips, repeats, topics, partition_count, exact_count]
+      required: [group, state, problem, reason, skips, repeats, repeats_at_most, topics, partition_count, exact_count]
       properties:
         group: {type: string}
         state: {$ref: '#/components/schemas/GroupState'}
@@ -1784,6 +1786,7 @@ components:
         reason: {type: string}
         skips: {type: integer, description: 'The total of the partitions, or -1 if one of them is unknown.'}
         repeats: {type: integer, description: 'The total of the partitions, or -1 if one of them is unknown.'}
+        repeats_at_most: {type: integer, format: int64, description: 'An upper bound of repeats, or -1 if there is none.'}
         topics: {type: array, items: {type: string}}
         partition_count: {type: integer}
         exact_count: {type: integer, description: The number of partitions whose state is exact.}
@@ -1801,7 +1804,7 @@ components:
             reason: {type: string}
     GroupPartition:
       type: object
-      required: [topic, partition, source_offset, target_topic, target_partition, target_offset, state, problem, reason, skips, repeats]
+      required: [topic, partition, source_offset, target_topic, target_partition, target_offset, state, problem, reason, skips, repeats, repeats_at_most]
       properties:
         topic: {type: string}
         partition: {type: integer}
@@ -1814,6 +1817,7 @@ components:
         reason: {type: string, description: Empty if the state is exact.}
         skips: {type: integer, description: 'The offsets that the group would skip if it moved to the target now, or -1 if unknown. Lag does not count.'}
         repeats: {type: integer, description: 'The offsets that the group would read again if it moved to the target now, or -1 if unknown.'}
+        repeats_at_most: {type: integer, format: int64, description: 'An upper bound of repeats, or -1 if there is none.'}
         last_sync: {type: string, format: date-time, description: When the target offset was last known to correspond to the source offset. Absent if unknown.}
     GroupState:
       type: string
@@ -1903,6 +1907,7 @@ components:
         timeout_seconds: {type: number, description: 'As in the request.'}
         deadline: {type: string, format: date-time, description: 'The end of the time limit for the steps that change nothing.'}
         finished: {type: string, format: date-time}
+        clients_paused_seconds: {type: number, description: 'For how long a finished switch has paused the clients of the gateways, or -1 if the leader has changed in that time.'}
         topics: {type: array, items: {type: string}}
         remaining: {type: array, items: {type: string}, description: 'The topics that have not finished all steps.'}
         next: {type: string, description: 'What the operator does next for the finished topics. Empty until a topic has finished.'}
@@ -1918,6 +1923,7 @@ components:
         compared: {type: boolean, description: 'True if all topics that a rebuild deletes were compared with the active cluster before the plan started. Repeat a dry run while it has the warning comparing_records.'}
         unique_records: {type: array, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The records that a rebuild deletes although the active cluster has no copy. POST /api/v1/gaps/records reads them after a dry run.'}
         decisions: {type: array, items: {$ref: '#/components/schemas/TopicDecision'}, description: 'What a failback or a rebuild does with each topic.'}
+        recovery_points: {type: object, additionalProperties: {type: string, format: date-time}, description: 'The recovery point of each source topic for which one is proven.'}
     TopicDecision:
       type: object
       required: [topic, action, reason]
@@ -2065,7 +2071,7 @@ components:
         commands: {type: array, items: {type: string}, description: 'The command lines that the remedy names. They can be alternatives, and can have placeholders such as FILE.'}
     CutoverTotals:
       type: object
-      required: [topics, partitions, groups, exact_groups, skips, repeats, missing, missing_at_least, unknown_partitions]
+      required: [topics, partitions, groups, exact_groups, skips, repeats, repeats_at_most, missing, missing_at_least, unknown_partitions]
       properties:
         topics: {type: integer}
         partitions: {type: integer}
@@ -2073,8 +2079,10 @@ components:
         exact_groups: {type: integer}
         skips: {type: integer, format: int64, description: 'The offsets that would not be read on either cluster, or -1 if that is unknown.'}
         repeats: {type: integer, format: int64, description: 'The offsets that would be read again, or -1 if that is unknown.'}
+        repeats_at_most: {type: integer, format: int64, description: 'An upper bound of repeats, or -1 if there is none.'}
         missing: {type: integer, format: int64, description: 'The sum over the partitions, or -1 if any value is unknown.'}
         missing_at_least: {type: integer, format: int64, description: 'The offsets up to the last known log end offsets of the source.'}
+        recovery_point: {type: string, format: date-time, description: 'The target has every record that was written before this time, apart from known gaps. Absent if no such time is proven.'}
         unknown_partitions: {type: integer, description: 'The partitions whose value of missing is unknown.'}
         in_gaps: {type: integer, format: int64, description: 'The sum over the partitions.'}
         not_counted: {type: array, items: {type: string}, description: 'The values of all partitions, and whether topics have no copy.'}
@@ -2095,17 +2103,18 @@ components:
         not_counted: {type: array, items: {type: string}, description: 'Describes how else the target may differ, such as by the records before the start position.'}
     CutoverGroup:
       type: object
-      required: [group, state, reason, skips, repeats]
+      required: [group, state, reason, skips, repeats, repeats_at_most]
       properties:
         group: {type: string}
         state: {$ref: '#/components/schemas/GroupState'}
         reason: {type: string}
         skips: {type: integer, format: int64, description: 'The offsets that would not be read on either cluster, or -1 if that is unknown.'}
         repeats: {type: integer, format: int64, description: 'The offsets that would be read again, or -1 if that is unknown.'}
+        repeats_at_most: {type: integer, format: int64, description: 'An upper bound of repeats, or -1 if there is none.'}
         partitions: {type: array, items: {$ref: '#/components/schemas/CutoverGroupPartition'}}
     CutoverGroupPartition:
       type: object
-      required: [topic, partition, source_offset, target_offset, state, skips, repeats]
+      required: [topic, partition, source_offset, target_offset, state, skips, repeats, repeats_at_most]
       properties:
         topic: {type: string}
         partition: {type: integer}
@@ -2115,6 +2124,7 @@ components:
         reason: {type: string}
         skips: {type: integer, format: int64, description: 'The offsets that would not be read on either cluster, or -1 if that is unknown.'}
         repeats: {type: integer, format: int64, description: 'The offsets that would be read again, or -1 if that is unknown.'}
+        repeats_at_most: {type: integer, format: int64, description: 'An upper bound of repeats, or -1 if there is none.'}
     Risk:
       type: string
       description: A consequence of a cutover that an operator can accept. The runbook describes each one.
@@ -2165,6 +2175,7 @@ components:
         kind: {type: string, enum: ['', promote, failover], description: Empty for a topic that was created on the target.}
         plan: {type: string}
         at: {type: string, format: date-time}
+        recovery_point: {type: string, format: date-time, description: 'The recovery point in the report of the cutover. Absent if it is unknown.'}
         generation: {type: integer, format: int64, description: It grows with each cutover of the topic.}
         failed_back: {type: boolean, description: 'True if a failback has handed the topic to the opposite direction.'}
         stranded: {type: integer, format: int64, description: 'The source offsets after the cutover offsets, or -1 if the old source could not be read.'}
@@ -2180,7 +2191,7 @@ components:
               standby: {type: array, items: {type: string}, description: The values that are meant only for the target.}
     FailoverReadiness:
       type: object
-      required: [failover, ready, failover_possible, failover_blockers, at, source_reachable, recovery_point_seconds, recovery_point_records, totals, promoted_topics, group_sync, problems, groups, differences]
+      required: [failover, ready, failover_possible, failover_blockers, at, source_reachable, totals, promoted_topics, group_sync, problems, groups, differences]
       properties:
         failover: {type: string, enum: ['', ready, ready with limits, not ready, not assessed], description: 'The verdict on the whole route, as in its status. Empty if the route has ended.'}
         ready: {type: boolean, description: True if failover is ready.}
@@ -2189,8 +2200,7 @@ components:
         at: {type: string, format: date-time}
         source_reachable: {type: boolean, description: True if the leader or a worker reaches the source.}
         inventory_read_at: {type: string, format: date-time, description: 'When the inventory was last read. Absent if this leader has never read it.'}
-        recovery_point_seconds: {type: number, description: '-1 if it is unknown.'}
-        recovery_point_records: {type: integer, format: int64, description: '-1 if it is unknown.'}
+        recovery_points: {type: object, additionalProperties: {type: string, format: date-time}, description: 'The recovery point of each source topic for which one is proven.'}
         totals: {$ref: '#/components/schemas/CutoverTotals'}
         promoted_topics: {type: integer}
         group_sync: {type: boolean}

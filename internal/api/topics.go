@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -52,7 +53,8 @@ type Topic struct {
 	Partitions       []status.Partition   `json:"partitions,omitempty"` // only in the response for a single topic
 	Trend            []*float64           `json:"trend,omitempty"`      // recent metric samples; only if requested
 
-	RecoveryPointSeconds float64 `json:"recovery_point_seconds"` // maximum over the partitions; -1 if one is unknown
+	RecoveryPointSeconds float64   `json:"recovery_point_seconds"`  // maximum over the partitions; -1 if one is unknown
+	RecoveryPoint        time.Time `json:"recovery_point,omitzero"` // see status.Status.RecoveryPointOf
 }
 
 // topicReader serves the status of topics and partitions.
@@ -88,6 +90,9 @@ func (h topicReader) list(_ context.Context, input topicsInput) (List[Topic], er
 	}
 
 	out.Partial = current.Route.Partial
+	for i := range out.Items {
+		out.Items[i].RecoveryPoint = current.RecoveryPointOf(out.Items[i].Topic)
+	}
 	if input.trend != "" {
 		metric := metricIndex(input.trend)
 		for i := range out.Items {
@@ -104,6 +109,7 @@ func (h topicReader) get(_ context.Context, name string) (Topic, error) {
 		return Topic{}, err
 	}
 	topic := totalsOfTopics(partitions, current.Origins)[0]
+	topic.RecoveryPoint = current.RecoveryPointOf(name)
 	for _, p := range partitions {
 		topic.Partitions = append(topic.Partitions, *p)
 	}

@@ -366,14 +366,8 @@ func differenceRows(t *table, heading string, differences []cutover.Difference) 
 }
 
 func readinessRows(out *table, readiness *cutover.Readiness, problems []status.Condition) {
-	point := "unknown"
+	point := human.Time(readiness.Totals.RecoveryPoint)
 	groups := "group sync is off"
-	if readiness.RecoveryPointSeconds >= 0 {
-		point = seconds(readiness.RecoveryPointSeconds)
-	}
-	if readiness.RecoveryPointRecords >= 0 {
-		point += ", " + human.Plural(readiness.RecoveryPointRecords, "record") + readiness.Totals.MissingNote()
-	}
 	if readiness.GroupSync {
 		groups = exactGroups(readiness.Totals)
 	}

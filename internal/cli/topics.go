@@ -100,7 +100,7 @@ func topicRows(t *table, topics []routed[any], excluded bool) {
 		case api.Topic:
 			t.row(r.route, p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.colorize(states(p.States)),
 				countText(p.LagRecords),
-				recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond),
+				human.Time(p.RecoveryPoint), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond),
 				cmp.Or(p.Origin, "-"))
 		}
 	}
@@ -127,7 +127,7 @@ func newTopicsDescribe() *cobra.Command {
 			t.row("origin", cmp.Or(topic.Origin, "-"))
 			t.row("partitions", t.colorize(states(topic.States)))
 			t.row("lag", lagText(topic.LagRecords, topic.LagSeconds))
-			t.row("recovery point", recoveryPointText(topic.RecoveryPointSeconds))
+			t.row("recovery point", human.Time(topic.RecoveryPoint))
 			t.row("throughput", rate(topic.RecordsPerSecond)+", "+human.Throughput(topic.BytesPerSecond))
 			t.row("")
 			partitionRows(t, withRoute(routed[status.Partition]{}, topic.Partitions))

@@ -65,6 +65,14 @@ func Bytes[N ~int64 | ~int | ~float64](size N) string {
 // Throughput returns bytes per second, such as "5.40 MB/s".
 func Throughput(bytesPerSecond float64) string { return Bytes(bytesPerSecond) + "/s" }
 
+// Time returns a time in UTC, rounded down to a second. The zero time is unknown.
+func Time(t time.Time) string {
+	if t.IsZero() {
+		return "unknown"
+	}
+	return t.UTC().Format(time.DateTime) + " UTC"
+}
+
 // Duration returns d in its largest useful unit, rounded down, such as "26 s", "2 min" or "5 h".
 func Duration(d time.Duration) string {
 	switch {

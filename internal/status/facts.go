@@ -47,6 +47,11 @@ type Facts struct {
 	// is passed to Evaluate. If it is earlier, the view is partial, and Last is that verdict or nil.
 	CompleteAt time.Time
 	Last       *Route
+	// Listed limits the recovery points. Only the leader knows it.
+	Listed Listed
+	// ProvenEarlier is a recovery point of the whole route that a leader has proven earlier, and that still applies. It is
+	// zero if there is none.
+	ProvenEarlier time.Time
 	// Reports has the latest report of each live worker, by ID. A worker that has never responded has an empty report.
 	Reports map[string]*Report
 }
@@ -60,7 +65,7 @@ type Expected struct {
 	// RecoveryPointSeconds replaces the value of the report. It is -1 if it is unknown.
 	RecoveryPointSeconds float64
 	// CompleteUntil is a time before which all source records are proven to be on the target; see lag.Monitor. It is
-	// valid only if it is not zero and the recovery point is known.
+	// zero if it is unknown. A promoted partition has the recovery point of its cutover.
 	CompleteUntil time.Time
 	// Measured has the offsets and the lag that the controller has read itself, or is nil. They are used only if no
 	// current report shows that the partition is being copied.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/cmdline"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // State is one word for the status of a route or a partition. It follows from the most important condition.
@@ -43,9 +42,7 @@ type Status struct {
 
 	// dataPath has the conditions that may keep the route or a topic from being caught up, apart from those of partitions.
 	dataPath []Condition
-	// completeUntil has Expected.CompleteUntil for each element of Partitions. It is not a field of Partition, because it
-	// also advances while a partition is idle.
-	completeUntil []time.Time
+	proofs
 }
 
 // Route is the verdict on a route, with its totals.
@@ -137,6 +134,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 		r.RecoveryPointSeconds = facts.partialRecoveryPoint(result, now)
 	}
 	result.clearRecoveryPoints(all)
+	result.setRecoveryPoint(facts, all)
 	_, blocked := result.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
 	r.FailoverBlockers = facts.Comparison.blockers(ofRoute, now)
@@ -165,16 +163,6 @@ func (s *Status) setPartitions(facts *Facts, ofWorker map[string][]Condition, no
 		s.Partitions[i] = p.sharedWith(reported)
 		s.completeUntil[i] = expected.CompleteUntil
 	}
-}
-
-// CompleteUntil returns a time before which all source records of a partition are proven to be on the target, and whether
-// such a time is known.
-func (s *Status) CompleteUntil(source route.Partition) (time.Time, bool) {
-	i, found := s.Partitions.index(source)
-	if !found || i >= len(s.completeUntil) || s.Partitions[i].RecoveryPointSeconds < 0 {
-		return time.Time{}, false
-	}
-	return s.completeUntil[i], !s.completeUntil[i].IsZero()
 }
 
 // clearRecoveryPoints makes the recovery point unknown for the topics whose records the target has deleted, and for their

@@ -230,21 +230,21 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 			return r
 		}
 		awaitReadiness(func(r *cutover.Readiness) bool {
-			return r.Failover == status.Ready && r.Ready && r.FailoverPossible && r.RecoveryPointRecords == 0 && r.RecoveryPointSeconds == 0 && r.Totals.ExactGroups == 1
+			return r.Failover == status.Ready && r.Ready && r.FailoverPossible && r.Totals.Missing == 0 && !r.Totals.RecoveryPoint.IsZero() && r.Totals.ExactGroups == 1
 		})
 		require.NoError(t, m.post("topics/orders/pause", nil))
 		awaitState(m, "orders", status.StatePaused)
 		w.a.produce("orders", 3)
 		w.a.consume("orders", all)
-		r := awaitReadiness(func(r *cutover.Readiness) bool { return len(r.Groups) == 1 && r.RecoveryPointSeconds > 0 })
-		require.EqualValues(t, 3, r.RecoveryPointRecords)
+		r := awaitReadiness(func(r *cutover.Readiness) bool { return len(r.Groups) == 1 && r.Totals.Missing > 0 })
+		require.EqualValues(t, 3, r.Totals.Missing)
 		require.Equal(t, status.NotReady, r.Failover)
 		require.Contains(t, conditionCodes(r.Problems), status.PartitionPaused)
 		// The readiness reads the source itself, and the failover knows only what the worker has seen.
 		m.awaitVerdict(m.Route, func(s *api.Status) bool { return s.Route.LagRecords == 3 })
 		w.a.lose()
 		awaitReadiness(func(r *cutover.Readiness) bool {
-			return !r.Ready && r.FailoverPossible && !r.SourceReachable && r.RecoveryPointRecords == -1
+			return !r.Ready && r.FailoverPossible && !r.SourceReachable && r.Totals.Missing == -1
 		})
 		totals := m.do(cutover.Failover).Totals
 		require.EqualValues(t, -1, totals.Missing, "the source may have grown since it last responded")
