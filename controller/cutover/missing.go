@@ -20,7 +20,16 @@ const (
 	unattributed  = "any duplicates or records of other producers on the target"
 	outlived      = "any old records that only the target retains"
 	uncompared    = "the last records of idle partitions that could not be compared"
+	withoutCopy   = "topics without a copy" // only in Totals.NotCounted
 )
+
+// LeftOut returns the values of NotCounted that name records which the target lacks. The others are differences that
+// nothing has shown, or that lose no record.
+func (t *Totals) LeftOut() []string {
+	return slices.DeleteFunc(slices.Clone(t.NotCounted), func(text string) bool {
+		return !slices.Contains([]string{beforeStart, filtered, expired, acceptedGaps, differentKeys, uncompared, withoutCopy}, text)
+	})
+}
 
 // withDifferences adds what the target lacks before the cutover offsets to partitions, in place. observed may be nil.
 func withDifferences(parts []Partition, observed *observe.Observation) []Partition {
@@ -93,8 +102,7 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 
 // noteFinding adds a difference to NotCounted that no partition shows.
 func (t *Totals) noteFinding(code status.Code) {
-	const text = "topics without a copy"
-	if (code == status.TopicNotMirrored || code == status.TopicOnBothClusters) && !slices.Contains(t.NotCounted, text) {
-		t.NotCounted = append(slices.Clip(t.NotCounted), text)
+	if (code == status.TopicNotMirrored || code == status.TopicOnBothClusters) && !slices.Contains(t.NotCounted, withoutCopy) {
+		t.NotCounted = append(slices.Clip(t.NotCounted), withoutCopy)
 	}
 }

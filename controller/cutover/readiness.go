@@ -38,6 +38,8 @@ type Readiness struct {
 	Groups []Group `json:"groups"`
 	// Differences lists the topic configs and ACLs that differ. It is nil if they could not be compared.
 	Differences []Difference `json:"differences"`
+
+	Summary *status.Summary `json:"summary,omitempty"` // set by the API
 }
 
 // readiness implements Manager.Readiness.

@@ -67,6 +67,8 @@ type Plan struct {
 	Totals   Totals            `json:"totals"`
 	// Next is what the operator does next for the finished topics. It is empty until a topic has finished.
 	Next string `json:"next"`
+	// Summary is set by the API. In a list of plans, it has only the headline.
+	Summary *status.Summary `json:"summary,omitempty"`
 
 	Report
 }

@@ -22,11 +22,40 @@ func (s *Syncer) Observation() status.Observation {
 	return status.Observation{}
 }
 
+// Totals returns what the groups would do if they moved now, according to the latest round. It does no I/O. The result is
+// nil before the first round of a term, and must not be changed.
+func (s *Syncer) Totals() *status.GroupTotals {
+	if latest := s.status.Load(); latest != nil {
+		return latest.totals
+	}
+	return nil
+}
+
+// totalsOf adds up the groups that a cutover would move.
+func totalsOf(groups []Group, promoted map[string]bool) *status.GroupTotals {
+	totals := &status.GroupTotals{}
+	for i := range groups {
+		moved := map[string]bool{}
+		for j := range groups[i].Partitions {
+			if row := &groups[i].Partitions[j]; row.Problem != TopicNotMirrored && !promoted[row.Topic] {
+				moved[row.Topic] = true
+			}
+		}
+		if part, relevant := groups[i].In(func(topic string) bool { return moved[topic] }); relevant {
+			totals.Add(part.Group, part.Skips, part.Repeats)
+		}
+	}
+	return totals
+}
+
 // observe sets the observation of a round's result. A transient failure keeps the previous observation at first.
 func (r *round) observe(result *Status) {
 	term := r.term
 	now := time.Now()
 	validUntil := now.Add(r.cfg.Interval + r.cfg.Grace)
+	if result.Error == "" || len(result.Groups) > 0 { // otherwise the source may have any groups
+		result.totals = totalsOf(result.Groups, r.cutovers.Promoted)
+	}
 	if r.cutovers.Ended {
 		result.observation = status.Observed(validUntil)
 		return

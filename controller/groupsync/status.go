@@ -229,6 +229,7 @@ type Status struct {
 	Groups    []Group // sorted by name
 
 	observation status.Observation
+	totals      *status.GroupTotals
 	unsettled   bool // the round had a problem that usually ends within seconds
 }
 

@@ -257,8 +257,10 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 	facts.Inventory = c.observeInventory(now)
 	facts.Ignore = c.deps.Ignored()
 	facts.Groups = status.Observed(now) // without group sync, the inventory reports the groups
+	facts.GroupTotals = &status.GroupTotals{}
 	if c.deps.Groups != nil && c.deps.Groups.Enabled() {
 		facts.Groups = c.deps.Groups.Observation()
+		facts.GroupTotals = c.deps.Groups.Totals()
 	}
 
 	listing := term.Selection.Listing()

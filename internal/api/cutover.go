@@ -8,7 +8,10 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func cutoverOperations() []operation {
@@ -44,7 +47,7 @@ func cutoverOperations() []operation {
 			includesUnlisted: true,
 			requires:         requireCutovers,
 			timeout:          cutoverTimeout,
-			handler:          respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Plan),
+			handler:          respondsJSON(http.StatusOK, inPath("id"), newCutoverPlanner, cutoverPlanner.plan),
 		},
 		{
 			pattern:          "POST /api/v1/cutovers/{id}/cancel",
@@ -54,7 +57,7 @@ func cutoverOperations() []operation {
 			includesUnlisted: true,
 			requires:         requireCutovers,
 			timeout:          cutoverTimeout,
-			handler:          respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Cancel),
+			handler:          respondsJSON(http.StatusOK, inPath("id"), newCutoverPlanner, cutoverPlanner.cancel),
 		},
 		{
 			pattern:  "GET /api/v1/promotions",
@@ -134,14 +137,25 @@ func parseTopicPatterns(p *parser) []string { return p.texts("topics") }
 
 func parseDiscover(p *parser) bool { return p.flag("discover") }
 
-// cutoverPlanner serves the requests that select topics with patterns.
+// cutoverPlanner serves the requests whose responses have a summary.
 type cutoverPlanner struct {
 	cutovers Cutovers
+	mirror   Mirror
 	reader   *readerCapacity // may be nil
+	route    route.Route
 }
 
 func newCutoverPlanner(ex *exchange) cutoverPlanner {
-	return cutoverPlanner{cutovers: cutoversOf(ex), reader: ex.reader}
+	return cutoverPlanner{
+		cutovers: cutoversOf(ex),
+		mirror:   ex.route.view.mirror,
+		reader:   ex.reader,
+		route:    ex.route.deps.Identity.Route,
+	}
+}
+
+func (h cutoverPlanner) texts() summary.Context {
+	return summaryContext(h.route.ID().Name, h.route.Source, h.route.Target)
 }
 
 func (h cutoverPlanner) start(ctx context.Context, req cutover.Request) (cutover.Plan, error) {
@@ -149,14 +163,40 @@ func (h cutoverPlanner) start(ctx context.Context, req cutover.Request) (cutover
 		return cutover.Plan{}, err
 	}
 	req.ByViewer = h.reader.restricts()
-	return h.cutovers.Start(ctx, req)
+	return h.summarized(h.cutovers.Start(ctx, req))
+}
+
+func (h cutoverPlanner) plan(ctx context.Context, id string) (cutover.Plan, error) {
+	return h.summarized(h.cutovers.Plan(ctx, id))
+}
+
+func (h cutoverPlanner) cancel(ctx context.Context, id string) (cutover.Plan, error) {
+	return h.summarized(h.cutovers.Cancel(ctx, id))
+}
+
+func (h cutoverPlanner) summarized(plan cutover.Plan, err error) (cutover.Plan, error) {
+	if err != nil {
+		return plan, err
+	}
+	var outlook summary.Outlook
+	if plan.Kind == cutover.Failover && plan.State == planstate.Planned {
+		verdict := &h.mirror.Status().Route
+		outlook = summary.Outlook{Readiness: verdict.Failover, Conditions: verdict.Conditions}
+	}
+	plan.Summary = summary.OfPlan(&plan, outlook, h.texts())
+	return plan, nil
 }
 
 func (h cutoverPlanner) readiness(ctx context.Context, patterns []string) (cutover.Readiness, error) {
 	if err := h.reader.checkPatterns(patterns); err != nil {
 		return cutover.Readiness{}, err
 	}
-	return h.cutovers.Readiness(ctx, patterns)
+	readiness, err := h.cutovers.Readiness(ctx, patterns)
+	if err != nil {
+		return cutover.Readiness{}, err
+	}
+	readiness.Summary = summary.OfReadiness(&readiness, h.texts())
+	return readiness, nil
 }
 
 // cutoverLists serves the lists of plans and promotions.
@@ -168,6 +208,9 @@ func (h cutoverLists) plans(ctx context.Context, wanted page) (List[cutover.Plan
 	plans, err := h.cutovers.Plans(ctx)
 	if err != nil {
 		return List[cutover.Plan]{}, err
+	}
+	for i := range plans {
+		plans[i].Summary = &status.Summary{Headline: summary.Headline(&plans[i], time.Now())}
 	}
 	return planLister().list(plans, wanted)
 }

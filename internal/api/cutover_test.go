@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -122,9 +121,13 @@ func TestRefusedCutoverHasTheCodeOfItsFirstBlocker(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/cutovers", strings.NewReader(`{"kind":"promote"}`))
 	serverOf(t, "controller", leader{fakeAdmin{err: refused}}, unchanged).ServeHTTP(w, r)
 	require.Equal(t, http.StatusConflict, w.Code)
-	blockers, err := json.Marshal(refused.Blockers)
-	require.NoError(t, err)
-	require.JSONEq(t, fmt.Sprintf(`{"code":"partition_halted","message":%q,"blockers":%s}`, refused.Error(), blockers), w.Body.String())
+
+	var response ErrorResponse
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &response))
+	require.Equal(t, "partition_halted", response.Code)
+	require.Equal(t, refused.Error(), response.Message)
+	require.Equal(t, refused.Blockers, response.Blockers)
+	require.Len(t, response.Summary.Exceptions, 2)
 }
 
 // countingCutovers counts the measurements of the source.

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/destination"
 	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -46,7 +47,9 @@ func toDirectionOfCutover(pair directionPair) error {
 		return &finding.RefusedError{Blockers: decision.Blockers}
 	case len(decision.Blockers) > 0, len(decision.Unchanged) > 0, req.ResolveOnly:
 		ex.isCommand = false
-		respond(ex.response, http.StatusOK, planOfDecision(pair, &decision))
+		plan := planOfDecision(pair, &decision)
+		plan.Summary = summary.OfPlan(&plan, summary.Outlook{}, summaryContext(pair.first.Name, plan.Source, plan.Target))
+		respond(ex.response, http.StatusOK, plan)
 		return nil
 	}
 

@@ -1296,6 +1296,7 @@ components:
         code: {type: string, description: A machine-readable error code., example: not_found}
         message: {type: string, description: A human-readable message.}
         blockers: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}, description: Why a cutover was refused. Absent for other errors.}
+        summary: {$ref: '#/components/schemas/Summary'}
     TranslationList:
       type: object
       required: [items, next]
@@ -1478,6 +1479,32 @@ components:
         state: {$ref: '#/components/schemas/RouteState'}
         reason: {type: string}
         status: {$ref: '#/components/schemas/Status'}
+        summary: {$ref: '#/components/schemas/Summary'}
+    Summary:
+      type: object
+      description: A short answer for a person, whose length does not depend on the number of partitions. Its texts are not an interface, and may have commands in backquotes. In a list of cutovers, it has only the headline.
+      required: [headline]
+      properties:
+        headline: {type: string}
+        facts: {type: array, items: {type: object, required: [label, text], properties: {label: {type: string}, text: {type: string}}}}
+        exceptions: {type: array, description: The most important first., items: {$ref: '#/components/schemas/SummaryException'}}
+        omitted: {type: string, description: Says what did not fit. The other fields of the response have everything.}
+        next: {type: array, description: 'Commands with their purposes. An item without a command has whole sentences as its label.', items: {type: object, required: [label], properties: {label: {type: string}, command: {type: string}}}}
+    SummaryException:
+      type: object
+      required: [label, condition, text]
+      properties:
+        label: {type: string, enum: [blocker, waits, error, warning, accepted, limit, note]}
+        condition: {type: string}
+        text: {type: string}
+        remedy: {type: string}
+    GroupAmount:
+      type: object
+      required: [groups, offsets]
+      properties:
+        groups: {type: integer}
+        offsets: {type: integer, format: int64, description: 'The sum, or -1 if the amount of a group is unknown.'}
+        most: {type: string, description: 'The group with the largest amount, or the first with an unknown one.'}
     RouteList:
       type: object
       required: [healthy, clusters, routes]
@@ -1520,6 +1547,24 @@ components:
         conditions: {type: array, description: Sorted by importance. Conditions that are only consequences of another one are omitted., items: {$ref: '#/components/schemas/Condition'}}
         paused: {type: boolean, description: True if the route is paused. The state may name a problem instead.}
         unreachable: {type: string, enum: [source, target], description: The cluster that is unreachable. Absent otherwise.}
+        topics: {type: integer, description: The number of source topics.}
+        groups:
+          type: object
+          description: 'What the synced consumer groups would do if they moved now, according to the latest round of group sync. Absent if that is unknown.'
+          required: [count, unknown, skipping, repeating]
+          properties:
+            count: {type: integer}
+            unknown: {$ref: '#/components/schemas/GroupAmount'}
+            skipping: {$ref: '#/components/schemas/GroupAmount'}
+            repeating: {$ref: '#/components/schemas/GroupAmount'}
+        behind:
+          type: object
+          description: 'The topics whose recovery points are unknown, or are over a minute earlier than the latest one. Absent if there are none.'
+          required: [topics, count, others]
+          properties:
+            topics: {type: array, description: At most three., items: {type: string}}
+            count: {type: integer}
+            others: {type: string, format: date-time, description: The recovery point of the other topics.}
         delivery: {type: string, enum: [exactly-once, at-least-once], description: 'at-least-once if any partition has that mode. Absent if no partition has a worker.'}
         throttled: {type: string, description: A broker whose quota slows down a lagging partition. Absent otherwise.}
         partitions: {type: object, description: The number of partitions in each state., additionalProperties: {type: integer}}
@@ -1911,6 +1956,7 @@ components:
         topics: {type: array, items: {type: string}}
         remaining: {type: array, items: {type: string}, description: 'The topics that have not finished all steps.'}
         next: {type: string, description: 'What the operator does next for the finished topics. Empty until a topic has finished.'}
+        summary: {$ref: '#/components/schemas/Summary'}
         steps: {type: array, items: {$ref: '#/components/schemas/CutoverStep'}}
         blockers: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}, description: 'Why the plan cannot start, what it is waiting for, or why it has ended early.'}
         warnings: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}}
@@ -2207,6 +2253,7 @@ components:
         problems: {type: array, items: {$ref: '#/components/schemas/Condition'}, description: 'The conditions that limit the verdict. Lag alone is not a problem.'}
         groups: {type: array, items: {$ref: '#/components/schemas/CutoverGroup'}, description: 'The groups that would not resume exactly.'}
         differences: {type: array, nullable: true, items: {$ref: '#/components/schemas/Difference'}, description: Null if the clusters could not be compared.}
+        summary: {$ref: '#/components/schemas/Summary'}
     Difference:
       type: object
       required: [kind, status, description, reason]

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // ErrorResponse is the body of every error response.
@@ -17,6 +19,7 @@ type ErrorResponse struct {
 	Message string `json:"message"`
 	// Blockers lists why a cutover was refused. Code is then that of the first blocker.
 	Blockers []finding.Finding `json:"blockers,omitempty"`
+	Summary  *status.Summary   `json:"summary,omitempty"` // of the blockers
 }
 
 // responseError is an error that chooses its own HTTP status and error code.
@@ -62,6 +65,7 @@ func writeFailure(w http.ResponseWriter, err error) {
 			Code:     string(refused.Blockers[0].Code),
 			Message:  refused.Error(),
 			Blockers: refused.Blockers,
+			Summary:  summary.OfRefusal(refused.Blockers, summary.Context{}),
 		})
 		return
 	}

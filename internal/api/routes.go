@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -82,6 +83,8 @@ type RouteInfo struct {
 	State  status.State `json:"state"`
 	Reason string       `json:"reason"`
 	Status Status       `json:"status"`
+
+	Summary *status.Summary `json:"summary,omitempty"`
 }
 
 // ClusterInfo describes a cluster of the configuration.
@@ -199,7 +202,13 @@ func (h routeReader) info(ctx context.Context, hosted *HostedRoute) RouteInfo {
 	out.State = out.Status.Route.State
 	out.Reason = out.Status.Route.Reason
 	out.Paused = out.Status.Route.Paused
+	out.Summary = summary.OfRoute(&out.Status.Route, summaryContext(hosted.Name, hosted.Source, hosted.Target))
 	return out
+}
+
+// summaryContext returns the context for the summaries of one direction.
+func summaryContext(name, source, target string) summary.Context {
+	return summary.Context{Now: time.Now(), Route: name, Source: source, Target: target}
 }
 
 func allHealthy(routes []RouteInfo) bool {

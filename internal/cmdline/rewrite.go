@@ -59,7 +59,7 @@ func rewriteField(key string, literal []byte, change func(line string) string) [
 	switch key {
 	case "command", "commands":
 		text = change(text)
-	case "remedy", "next", "message", "reason", "detail", "error", "text", "headline", "omitted":
+	case "remedy", "next", "message", "reason", "detail", "error", "text", "headline", "omitted", "label":
 		text = Rewrite(text, change)
 	default:
 		return literal

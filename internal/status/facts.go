@@ -23,6 +23,8 @@ type Facts struct {
 	Topics Observation
 	// Groups is the latest round of group sync.
 	Groups Observation
+	// GroupTotals has the totals of that round. It is nil if they are unknown.
+	GroupTotals *GroupTotals
 	// Inventory is the latest comparison of the source's inventory with the target.
 	Inventory Observation
 	// Schemas is the part of the inventory that comes from the schema registries. It expires by itself, because a registry can

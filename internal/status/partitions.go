@@ -107,3 +107,13 @@ func (p *Partition) Equal(q *Partition) bool {
 	sameObstacle := p.obstacle == q.obstacle || reflect.DeepEqual(p.obstacle, q.obstacle)
 	return sameConditions && sameContinuity && samePadding && sameObstacle && slices.Equal(p.ShiftedOffsets, q.ShiftedOffsets)
 }
+
+// topicCount returns the number of topics.
+func (all Partitions) topicCount() (count int) {
+	for i := range all {
+		if i == 0 || all[i].Topic != all[i-1].Topic {
+			count++
+		}
+	}
+	return count
+}

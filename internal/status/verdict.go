@@ -78,6 +78,12 @@ type Route struct {
 	Paused      bool     `json:"paused,omitempty"`      // an operator has paused the route; State may name a problem instead
 	Unreachable string   `json:"unreachable,omitempty"` // "source" or "target", unless only some processes cannot reach it
 
+	Topics int `json:"topics"` // the number of source topics
+	// Groups is the result of the latest round of group sync for the standby topics. It is nil if that is unknown.
+	Groups *GroupTotals `json:"groups,omitempty"`
+	// Behind has the topics that hold back the recovery point, if there are any.
+	Behind *Behind `json:"behind,omitempty"`
+
 	Totals
 }
 
@@ -127,6 +133,8 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	r.Conditions = Group(causes, commands, now)
 	facts.clearUnassessed(r.Conditions, causes, assessed)
 	r.Totals = Sum(result.Partitions)
+	r.Topics = result.Partitions.topicCount()
+	r.Groups = facts.GroupTotals
 	result.setVerdict()
 	if now.After(facts.CompleteAt) {
 		r.LagRecords = -1

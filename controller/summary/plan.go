@@ -1,0 +1,230 @@
+package summary
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// Outlook is what the status of a route adds to the dry run of a failover. The zero value adds nothing.
+type Outlook struct {
+	Readiness  status.Readiness
+	Conditions []status.Condition
+}
+
+// OfPlan summarizes a cutover with its report, in any state.
+func OfPlan(plan *cutover.Plan, outlook Outlook, c Context) *status.Summary {
+	c.Source = plan.Source
+	c.Target = plan.Target
+	s := &status.Summary{Headline: Headline(plan, c.Now)}
+	problems := problemsOfPlan(plan)
+
+	if plan.Kind == cutover.Failover {
+		problems = c.addSource(s, plan, outlook, problems)
+	}
+	if plan.RebuildsAll() {
+		problems = without(problems, status.TopicRebuilt) // the operator has asked for it, and a fact lists the topics
+	}
+	// A plan that was refused at once has read no cluster, and its zeros mean nothing.
+	if examined := plan.Totals.Partitions > 0 || plan.Totals.Topics > 0 && len(plan.Blockers) == 0; examined || plan.Rebuilds() {
+		c.addResults(s, plan, problems)
+	}
+	add(s, "Result", resultOf(plan))
+	c.setExceptions(s, problems)
+	s.Next = c.nextSteps(plan)
+	return s
+}
+
+// OfRefusal summarizes the blockers of a request that has returned no plan. The context may be empty.
+func OfRefusal(blockers []finding.Finding, c Context) *status.Summary {
+	s := &status.Summary{Headline: "The request was refused because of " + human.Plural(len(blockers), "blocker") + "."}
+	c.setExceptions(s, problemsOfPlan(&cutover.Plan{Blockers: blockers}))
+	return s
+}
+
+// problemsOfPlan labels the findings of a plan.
+func problemsOfPlan(plan *cutover.Plan) (all []problem) {
+	for _, blocker := range plan.Blockers {
+		label := labelBlocker
+		if plan.State == planstate.Running {
+			label = labelWaits
+		}
+		all = append(all, problem{Condition: blocker.Condition, label: label})
+	}
+	for _, warning := range plan.Warnings {
+		label := labelWarning
+		var risk status.Risk
+		switch {
+		case warning.Effect.AtLeast(finding.Delays):
+			label = labelWaits
+		case warning.Accepted:
+			label = labelAccepted
+			risk = warning.Risk
+		}
+		all = append(all, problem{Condition: warning.Condition, label: label, accepted: risk})
+	}
+	return all
+}
+
+func hasFinding(findings []finding.Finding, codes ...status.Code) bool {
+	return slices.ContainsFunc(findings, func(f finding.Finding) bool { return slices.Contains(codes, f.Code) })
+}
+
+// title names a cutover with its clusters.
+func (c *Context) title(options cutover.Options) string {
+	switch {
+	case c.Source == "" || c.Target == "":
+		return "The " + string(options.Kind)
+	case options.Kind == cutover.Promote:
+		return "Promote from " + c.Source + " to " + c.Target
+	case options.Kind == cutover.Failover:
+		return "Failover from " + c.Source + " to " + c.Target
+	case options.Kind == cutover.Failback:
+		return "Failback, to mirror from " + c.Target + " to " + c.Source
+	case options.Kind == cutover.Undo:
+		return "Undo, to mirror from " + c.Source + " to " + c.Target + " again"
+	case options.Kind == cutover.Rebuild:
+		return "Rebuild of the copy on " + cluster(c.Target)
+	}
+	return "Retirement of " + cluster(c.Source)
+}
+
+// Headline returns the first line of OfPlan. It needs no report.
+func Headline(plan *cutover.Plan, now time.Time) string {
+	c := Context{Now: now, Source: plan.Source, Target: plan.Target}
+	return c.title(plan.Options) + ": " + c.outcome(plan) + "."
+}
+
+func (c *Context) outcome(plan *cutover.Plan) string {
+	switch {
+	case plan.Unchanged && plan.Kind.HasDestination() && !hasFinding(plan.Warnings, status.TopicsOmitted):
+		return "the topics are already on " + cluster(c.Target) + "; nothing was changed"
+	case plan.Unchanged:
+		return "already done for " + firstNames(plan.Topics, maxTopics) + "; nothing was changed"
+	case plan.State == planstate.Planned:
+		return c.forecast(plan)
+	case plan.State == planstate.Running:
+		return Activity(plan) + TimeLeft(plan.Deadline, c.Now)
+	}
+
+	text := strings.ReplaceAll(string(plan.State), "_", " ")
+	if plan.Finished.IsZero() { // a report that combines several plans has no times
+		return text
+	}
+	return fmt.Sprintf("%s at %s, after %s", text, Clock(plan.Finished, c.Now), duration(plan.Finished.Sub(plan.Started)))
+}
+
+func duration(d time.Duration) string {
+	if d < time.Minute {
+		return fmt.Sprintf("%.1fs", d.Seconds())
+	}
+	return d.Round(time.Second).String()
+}
+
+// forecast answers a dry run.
+func (c *Context) forecast(plan *cutover.Plan) string {
+	refusing, waiting := plan.Obstacles()
+	waits := slices.ContainsFunc(plan.Warnings, func(f finding.Finding) bool { return f.Effect.AtLeast(finding.Delays) })
+	switch {
+	case len(refusing) > 0:
+		return "would be refused"
+	case len(waiting) > 0 || plan.Rebuilds() && !plan.Compared:
+		return "would wait, and may time out"
+	case hasFinding(plan.Blockers, status.SourceReachable):
+		return "would succeed if " + cluster(c.Source) + " were lost now"
+	case waits:
+		return "would succeed after the waits below"
+	}
+	return "would succeed"
+}
+
+// addSource describes the source of a failover. It returns the problems that are not the normal state of that cluster.
+func (c *Context) addSource(s *status.Summary, plan *cutover.Plan, outlook Outlook, problems []problem) []problem {
+	reachable := slices.IndexFunc(problems, func(p problem) bool { return p.Code == status.SourceReachable })
+	outage, down := outageOf(outlook.Conditions)
+	advice := ""
+	switch {
+	case reachable < 0:
+		problems = without(problems, expectedInOutage()...)
+		if down && plan.State == planstate.Planned {
+			c.addOutage(s, &outage)
+			advice = c.whenToFailOver()
+		}
+	case problems[reachable].Message == "" && problems[reachable].label == labelBlocker && plan.State == planstate.Planned:
+		problems = slices.Delete(problems, reachable, reachable+1) // the headline and the commands explain it
+	}
+	if plan.State != planstate.Planned || len(plan.Steps) == 0 || outlook.Readiness == "" {
+		return problems
+	}
+
+	if advice == "" {
+		add(s, "Readiness", string(outlook.Readiness))
+	} else {
+		add(s, "Readiness", string(outlook.Readiness)+".", advice)
+	}
+	for _, limit := range problemsOf(outlook.Conditions) { // the plan has the limits that concern its topics
+		known := hasFinding(plan.Blockers, limit.Code) || hasFinding(plan.Warnings, limit.Code)
+		expected := limit.Code == status.FailoverBlocked || down && slices.Contains(expectedInOutage(), limit.Code)
+		if limit.Failover != "" && !known && !expected {
+			limit.label = labelLimit
+			problems = append(problems, limit)
+		}
+	}
+	return problems
+}
+
+// resultOf returns what a plan that has ended early has changed. It omits the blockers, because they are exceptions.
+func resultOf(plan *cutover.Plan) string {
+	text := plan.Reason
+	for _, blocker := range plan.Blockers {
+		text = strings.Replace(text, strings.TrimSuffix(blocker.String(), "."), "", 1)
+	}
+	return strings.TrimLeft(strings.TrimPrefix(text, "timed out:"), " .;")
+}
+
+// nextSteps returns the command that starts the cutover of a dry run, or the advice of a plan that has finished topics.
+func (c *Context) nextSteps(plan *cutover.Plan) (steps []status.NextStep) {
+	if plan.Next != "" {
+		if len(plan.Remaining) > 0 {
+			steps = append(steps, status.NextStep{Label: "The next step does not apply to " + firstNames(plan.Remaining, maxTopics) + "."})
+		}
+		if hasFinding(plan.Warnings, status.TopicsOmitted) {
+			steps = append(steps, status.NextStep{Label: "The next step does not apply to the omitted topics."})
+		}
+		return append(steps, status.NextStep{Label: plan.Next})
+	}
+	if plan.State != planstate.Planned || len(plan.Steps) == 0 {
+		return nil
+	}
+
+	options := plan.Options
+	if options.Kind.HasDestination() {
+		options.To = plan.Target
+	}
+	label := "To start it"
+	if plan.Kind == cutover.Failover {
+		label = labelFailOver
+	}
+	if hasFinding(plan.Blockers, status.SourceReachable) {
+		planned := cutover.Options{Kind: cutover.Promote, To: plan.Target, Reverse: true}
+		steps = append(steps, status.NextStep{Label: "For a planned move", Command: c.command(planned, plan.Patterns)})
+	}
+	for _, blocker := range plan.Blockers {
+		// A blocker of the other cutovers protects records. Its remedy says how to save them first.
+		if !blocker.Acceptable || !plan.Kind.HasDestination() {
+			return steps
+		}
+		options.Accept = options.Accept.With(blocker.Risk)
+	}
+	if len(plan.Blockers) > 0 {
+		label += " anyway"
+	}
+	return append(steps, status.NextStep{Label: label, Command: c.command(options, plan.Patterns)})
+}

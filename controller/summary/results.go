@@ -1,0 +1,242 @@
+package summary
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+const (
+	// maxTopics is the number of topics that a line names, and maxDeleted is that of the topics that a cutover deletes.
+	maxTopics  = 3
+	maxDeleted = 10
+
+	knownGaps = "the known gaps"
+)
+
+// addResults adds the facts of a plan: the forecast of a dry run, or else the results so far.
+func (c *Context) addResults(s *status.Summary, plan *cutover.Plan, problems []problem) {
+	// The numbers of a plan that has moved no topic are an outdated forecast.
+	current := plan.State == planstate.Planned || plan.State == planstate.Done || plan.Next != ""
+	if plan.State == planstate.Planned {
+		add(s, "Effect", c.effectOf(plan))
+	}
+	if current && plan.Totals.Partitions > 0 {
+		c.addDataOfPlan(s, plan)
+	}
+	add(s, factTopics, topicsOfPlan(plan))
+	if plan.Rebuilds() {
+		addDeletions(s, plan)
+	}
+
+	// The response to a repeated request may not have read the clusters, so it does not claim that there is no group.
+	if current && plan.Kind.HasDestination() && (!plan.Unchanged || plan.Totals.Groups != 0) {
+		var totals *status.GroupTotals
+		if plan.Totals.Groups >= 0 {
+			totals = groupTotals(plan.Totals.Groups, plan.Groups)
+		}
+		addGroups(s, totals, problems)
+	}
+	if len(plan.Gateways) > 0 {
+		addClients(s, plan)
+	}
+}
+
+// effectOf explains the cutovers whose names do not say what happens to the clients and to the standby.
+func (c *Context) effectOf(plan *cutover.Plan) string {
+	source := cluster(c.Source)
+	target := cluster(c.Target)
+	switch {
+	case plan.Kind == cutover.Promote && plan.Reverse:
+		return "The clients move to " + target + ", and " + source + " becomes their standby."
+	case plan.Kind == cutover.Promote:
+		return "The clients move to " + target + ", and then have no standby. With --reverse, " + source + " becomes it."
+	case plan.Kind == cutover.Failback:
+		return "The clients stay on " + target + ", and " + source + " becomes their standby."
+	case plan.Kind == cutover.Undo:
+		return "The clients stay on " + source + ", and " + target + " becomes their standby again."
+	case plan.Kind == cutover.Retire:
+		return "The clients stay on " + target + ". The topics give up " + source + ", with any records that only it has."
+	}
+	return ""
+}
+
+func (c *Context) addDataOfPlan(s *status.Summary, plan *cutover.Plan) {
+	switch plan.Kind {
+	case cutover.Failover:
+		add(s, factData, c.dataOfFailover(&plan.Totals, plan.State == planstate.Planned)...)
+		c.addBehind(s, status.FurthestBehind(plan.Topics, plan.RecoveryPoints))
+	case cutover.Promote:
+		add(s, factData, c.dataOfPromote(plan))
+	case cutover.Failback, cutover.Retire:
+		add(s, factData, c.strandedOf(plan))
+	case cutover.Undo, cutover.Rebuild: // mirroring copies what the target lacks
+	}
+}
+
+// lacking returns what the target lacks although it has caught up. A known gap has no number, because the target may have
+// most records of an inexact one.
+func lacking(totals *cutover.Totals) []string {
+	if totals.InGaps > 0 {
+		return append([]string{knownGaps}, totals.LeftOut()...)
+	}
+	return totals.LeftOut()
+}
+
+// dataOfFailover says what the target has, and what stays on the source.
+func (c *Context) dataOfFailover(totals *cutover.Totals, forecast bool) []string {
+	later := "Later records stay on " + cluster(c.Source)
+	if forecast {
+		later = "Later records would stay on " + cluster(c.Source)
+	}
+	switch behind := totals.MissingAtLeast - totals.InGaps; {
+	case totals.Missing >= 0 && behind == 0:
+		later += "; it has none so far"
+	case totals.Missing >= 0:
+		later += "; it has up to " + human.Count(behind) + " so far"
+	case behind > 0:
+		later += "; their number is unknown, and " + human.Plural(behind, "offset") + " were not mirrored when it last responded"
+	default:
+		later += "; their number is unknown"
+	}
+	return []string{c.recoveryPoint(totals.RecoveryPoint, lacking(totals)), later + "."}
+}
+
+func (c *Context) dataOfPromote(plan *cutover.Plan) string {
+	totals := &plan.Totals
+	source := cluster(c.Source)
+	target := cluster(c.Target)
+	switch behind := totals.Missing - totals.InGaps; {
+	case plan.State == planstate.Planned:
+		return "The promote waits until " + target + " has every record" + apartFrom(lacking(totals)) + "."
+	case totals.Missing < 0:
+		return "It is unknown whether " + target + " has every record of " + source + "."
+	case behind > 0:
+		return sentence(fmt.Sprintf("%s lacks up to %s of %s%s", target, human.Plural(behind, "record"), source,
+			apartFrom(lacking(totals))))
+	}
+	return sentence(target + " has every record of " + source + apartFrom(lacking(totals)))
+}
+
+// strandedOf describes the records that the old source has after the cutover offsets. addDeletions has those of a
+// rebuilt topic.
+func (c *Context) strandedOf(plan *cutover.Plan) string {
+	rebuilt := plan.RebuiltTopics()
+	var stranded int64
+	var kept, unknown bool
+	for i := range plan.Partitions {
+		if p := &plan.Partitions[i]; !rebuilt[p.Topic] && !plan.Rebuild {
+			kept = true
+			unknown = unknown || p.Missing < 0
+			stranded += p.Missing - p.InGaps
+		}
+	}
+
+	source := cluster(c.Source)
+	target := cluster(c.Target)
+	findings := slices.Concat(plan.Blockers, plan.Warnings)
+	inexact := hasFinding(findings, status.CutoverInexact, status.CutoverRewound)
+	switch {
+	case !kept:
+		return ""
+	case unknown || stranded > 0 && inexact:
+		return sentence(source + " may have records that were never mirrored to " + target + "; their number is unknown")
+	case stranded > 0:
+		return sentence(source + " has up to " + human.Plural(stranded, "record") + " that " + target + " does not get")
+	case plan.Totals.InGaps > 0:
+		return sentence(target + " lacks only the records of " + knownGaps)
+	}
+	return "No record was left behind on " + source + "."
+}
+
+func topicsOfPlan(plan *cutover.Plan) string {
+	text := topicCount(plan.Totals.Topics, plan.Totals.Partitions)
+	if len(plan.Topics) > 0 {
+		text += ": " + firstNames(plan.Topics, maxTopics)
+	}
+	copied := 0
+	for _, decision := range plan.Decisions {
+		if decision.Action == check.Copied {
+			copied++
+		}
+	}
+	if copied > 0 {
+		text += "; " + human.Count(copied) + " copied for the first time"
+	}
+	if plan.Next != "" && len(plan.Remaining) > 0 {
+		text += "; not finished: " + firstNames(plan.Remaining, maxTopics)
+	}
+	return text
+}
+
+// addDeletions says which topics a plan deletes, and which records exist only there.
+func addDeletions(s *status.Summary, plan *cutover.Plan) {
+	standby := cluster(plan.Standby())
+	active := cluster(plan.Source)
+	if plan.Standby() == plan.Source {
+		active = cluster(plan.Target)
+	}
+	topics := slices.Sorted(maps.Keys(plan.RebuiltTopics()))
+	if plan.RebuildsAll() && len(plan.Decisions) < len(plan.Topics) { // a topic that cannot be read yet has no decision
+		topics = plan.Topics
+	}
+	if len(topics) == 0 {
+		return
+	}
+
+	label := "To delete"
+	if plan.State == planstate.Done {
+		label = "Deleted"
+	}
+	add(s, label, fmt.Sprintf("%s on %s, to be copied from %s in full: %s", human.Plural(len(topics), "topic"), standby, active,
+		firstNames(topics, maxDeleted)))
+
+	var records int64
+	var partitions []string
+	for i := range plan.UniqueRecords {
+		records += plan.UniqueRecords[i].Records
+		partitions = append(partitions, plan.UniqueRecords[i].Source().String())
+	}
+	unique := human.Plural(records, "record") + " that only " + standby + " has, in " + firstNames(slices.Compact(partitions), maxTopics)
+	switch {
+	case plan.Compared && records == 0:
+		add(s, "Lost", "no record")
+	case plan.Compared:
+		add(s, "Lost", unique+", unless an export has them")
+	case plan.State == planstate.Planned:
+		add(s, "Lost", "unknown, because the records have not been compared")
+	default:
+		add(s, "Lost", "at most "+human.Plural(records, "record")+" that only "+standby+" has")
+	}
+}
+
+// addClients says what a switch means for the clients of the gateways.
+func addClients(s *status.Summary, plan *cutover.Plan) {
+	counts := map[string]int{}
+	for i := range plan.Clients {
+		counts[plan.Clients[i].Outcome]++
+	}
+	var outcomes []string
+	for _, outcome := range slices.Sorted(maps.Keys(counts)) {
+		outcomes = append(outcomes, strings.ReplaceAll(outcome, "_", " ")+": "+human.Count(counts[outcome]))
+	}
+
+	text := human.Count(len(plan.Clients)) + " through " + human.Plural(len(plan.Gateways), "gateway")
+	if len(outcomes) == 0 {
+		text = "none reported by " + human.Plural(len(plan.Gateways), "gateway")
+	} else {
+		text += " (" + strings.Join(outcomes, ", ") + ")"
+	}
+	if plan.ClientsPausedSeconds > 0 {
+		text += ", paused for " + duration(time.Duration(plan.ClientsPausedSeconds*float64(time.Second)))
+	}
+	add(s, "Clients", text)
+}
