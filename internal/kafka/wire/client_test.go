@@ -420,3 +420,32 @@ func TestBrokersAreLookedUpAgainWhenNoneResponds(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, m.Topics, "moved")
 }
+
+func TestLogOffsetsOfAGrowingPartitionShowOnlyRealTransactions(t *testing.T) {
+	t.Parallel()
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(2, "a"))
+	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
+	plain, blocked := route.Partition{Topic: "a"}, route.Partition{Topic: "a", Partition: 1}
+	const firstOfTransaction = 7
+
+	end := int64(10)
+	kc.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		kc.KeepControl()
+		end += 10 // producers write between the requests
+		listed := []kmsg.ListOffsetsResponseTopicPartition{{Partition: 0, Offset: end}, {Partition: 1, Offset: end}}
+		switch list := req.(*kmsg.ListOffsetsRequest); {
+		case list.Topics[0].Partitions[0].Timestamp == AtStart:
+			listed[0].Offset, listed[1].Offset = 0, 0
+		case list.IsolationLevel == 1:
+			listed[1].Offset = firstOfTransaction
+		}
+		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "a", Partitions: listed}}
+		return resp, nil, true
+	})
+
+	got := c.LogOffsets(t.Context(), map[route.Partition]int32{plain: 0, blocked: 0})
+	require.Equal(t, LogOffsets{LogOffsets: route.LogOffsets{LastStable: 40, End: 40}}, got[plain])
+	require.EqualValues(t, firstOfTransaction, got[blocked].LastStable)
+	require.Greater(t, got[blocked].End, got[blocked].LastStable)
+}

@@ -18,9 +18,13 @@ type LogOffsets struct {
 
 // LogOffsets returns an entry for each partition. The argument leaders maps the partitions to broker IDs.
 //
-// The offsets come from three requests. They are listed in ascending order, so that Start <= LastStable <= End holds
-// even while retention and producers change the log. A partition is left out of the remaining requests after its first
-// error, so a broker that does not respond delays the call by only one timeout.
+// Start <= LastStable <= End always holds, and LastStable < End only if a transaction is open. The offsets come from three
+// requests, between which producers may write. The last stable offset is therefore listed last: if it is lower than the
+// earlier high watermark, a transaction holds it back. If it is higher, the high watermark has advanced at least as far.
+// A transaction that is open during the whole call is never missed.
+//
+// A partition is left out of the remaining requests after its first error, so a broker that does not respond delays the
+// call by only one timeout.
 func (c *Client) LogOffsets(ctx context.Context, leaders map[route.Partition]int32) map[route.Partition]LogOffsets {
 	remaining := maps.Clone(leaders)
 	list := func(at int64, committed bool) map[route.Partition]ListedOffset {
@@ -30,12 +34,13 @@ func (c *Client) LogOffsets(ctx context.Context, leaders map[route.Partition]int
 	}
 
 	starts := list(AtStart, false)
-	stable := list(AtEnd, true)
 	ends := list(AtEnd, false)
+	stable := list(AtEnd, true)
 	out := make(map[route.Partition]LogOffsets, len(leaders))
 	for p := range leaders {
-		log := route.LogOffsets{Start: starts[p].Offset, LastStable: stable[p].Offset, End: ends[p].Offset}
-		err := cmp.Or(starts[p].Err, stable[p].Err, ends[p].Err)
+		end := max(ends[p].Offset, stable[p].Offset)
+		log := route.LogOffsets{Start: starts[p].Offset, LastStable: stable[p].Offset, End: end}
+		err := cmp.Or(starts[p].Err, ends[p].Err, stable[p].Err)
 		if err != nil { // an unknown offset must not look like offset 0
 			log = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
 		}
