@@ -93,12 +93,10 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 		found.Accepted = found.Effect != rule.Effect
 	}
 	scope := cmdline.Scope{Route: rule.Route, Target: rule.To}
-	var examples []string
+	var examples []example
 	subjectBytes := 0
 	for _, item := range items {
 		scope.Topics = append(scope.Topics, item.topicsForCommands()...)
-		detail := shorten(item.Detail, maxDetailBytes)
-		example := cmp.Or(shorten(item.Subject, maxNameBytes), detail)
 		if item.Subject != "" {
 			found.Scope = item.Scope
 			found.Count++
@@ -108,15 +106,12 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 				subjectBytes += size
 				found.Subjects = append(found.Subjects, shorten(item.Subject, maxSubjectBytes))
 			}
-			if detail != "" {
-				example += " (" + detail + ")"
-			}
 		}
-		if example != "" && len(examples) < maxExamples {
-			examples = append(examples, example)
+		if item.Subject+item.Detail != "" && len(examples) < maxExamples {
+			examples = append(examples, example{shorten(item.Subject, maxNameBytes), shorten(item.Detail, maxDetailBytes)})
 		}
 	}
-	found.Message = c.withClusters(strings.Join(examples, ", "))
+	found.Message = c.withClusters(joinExamples(examples))
 	if found.Count > maxExamples {
 		found.Message += fmt.Sprintf(" and %d more", found.Count-maxExamples)
 	}
