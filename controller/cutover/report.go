@@ -33,6 +33,9 @@ type Plan struct {
 	// Unchanged is true in the response to a request that changes nothing, because its topics are in the requested state.
 	// The other fields may be those of the earlier plan.
 	Unchanged bool `json:"unchanged,omitempty"`
+	// Joined is true in the response to a request that repeats a running plan. The plan keeps its topics and its options,
+	// except that it takes a new timeout.
+	Joined bool `json:"joined,omitempty"`
 	// Reason explains why the plan is TimedOut, Failed or Canceled, and what it has changed.
 	Reason string `json:"reason"`
 	// Direction runs the plan. The cluster names do not identify it, because they can be equal.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
@@ -34,7 +35,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 		return Plan{}, err
 	}
 	if same := chosen.repeated(req, by); same != nil {
-		return current.report(ctx, same.ID)
+		return current.join(ctx, same.ID, req)
 	}
 	replaced, conflicts := chosen.overlapping(req, by)
 
@@ -76,6 +77,26 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 		return Plan{}, &finding.RefusedError{Blockers: planned.Blockers}
 	}
 	return next.submit(ctx, planned)
+}
+
+// join responds to a request that repeats a plan. If the request has a new timeout, that starts now. The same timeout keeps
+// the deadline, so that a retry changes nothing.
+func (l *leader) join(ctx context.Context, id string, req *Request) (Plan, error) {
+	stored := l.plans.List().Get(id)
+	newTimeout := stored != nil && req.TimeoutSeconds != 0 && req.TimeoutSeconds != stored.Data.TimeoutSeconds
+	if newTimeout && !req.DryRun {
+		err := l.engine.Revise(ctx, id, func(next *storedPlan) {
+			next.Data.TimeoutSeconds = req.TimeoutSeconds
+			next.Deadline = time.Now().UTC().Add(req.timeout())
+		})
+		if err != nil {
+			return Plan{}, err
+		}
+	}
+
+	report, err := l.report(ctx, id)
+	report.Joined = report.State == planstate.Running
+	return report, err
 }
 
 // opposingPromotes refuses a promote while one is running in the opposite direction. Each would report that the clients can
@@ -142,7 +163,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 		}
 	}
 	if earlier != nil && (earlier.State == planstate.Running || !d.req.NarrowerThan(earlier.Topics, names)) {
-		report, err = d.leader.report(ctx, earlier.ID)
+		report, err = d.leader.join(ctx, earlier.ID, d.req)
 	} else {
 		d.data.Reverse = false
 		d.data.setPartitions(d.chosen.finished, nil)

@@ -1882,7 +1882,7 @@ components:
         kind: {type: string, enum: [promote, failover, failback, rebuild, undo, retire]}
         to: {type: string, nullable: true, description: 'The cluster that the clients use after a promote or a failover. It may be omitted only while the topics are active on the configured source, and then means the configured target. Otherwise the request is refused with destination_required.'}
         topics: {type: array, nullable: true, items: {type: string}, description: 'Regular expressions that match whole source topic names. Each must match a topic. The default is the whole route.'}
-        timeout_seconds: {type: number, nullable: true, minimum: 0, maximum: 86400, description: 'The time limit for the steps that change nothing. 0 means 300.'}
+        timeout_seconds: {type: number, nullable: true, minimum: 0, maximum: 86400, description: 'The time limit for the steps that change nothing. 0 means 300. If the request repeats a running plan, a new value other than 0 applies from now.'}
         accept: {type: array, nullable: true, items: {$ref: '#/components/schemas/Risk'}, description: 'The risks whose acceptable blockers become warnings. stranded_records and records_lost also accept the gaps that are known when the plan starts. With topic_rebuilt, an undo rebuilds the topics to which applications have written on the target.'}
         reverse: {type: boolean, nullable: true, description: 'Add a failback to a promote, so that the source becomes the standby.'}
         rebuild: {type: boolean, nullable: true, description: 'Make a failback rebuild all its topics, and not only those that need it. The kind rebuild applies to mirrored topics instead, and requires topics.'}
@@ -1950,6 +1950,7 @@ components:
         whole_route: {type: boolean, description: 'True if the plan also covers the topics that will match the patterns of the route in the future.'}
         started: {type: string, format: date-time}
         timeout_seconds: {type: number, description: 'As in the request.'}
+        joined: {type: boolean, description: 'The request repeats this running plan. The plan keeps its topics and its options, except that it takes a new timeout.'}
         deadline: {type: string, format: date-time, description: 'The end of the time limit for the steps that change nothing.'}
         finished: {type: string, format: date-time}
         clients_paused_seconds: {type: number, description: 'For how long a finished switch has paused the clients of the gateways, or -1 if the leader has changed in that time.'}

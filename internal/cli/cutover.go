@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -73,6 +74,9 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 			}
 			command.topics.texts = append(command.topics.texts, name)
 		}
+		if cmd.Flags().Changed("timeout") { // otherwise a repeated command keeps the timeout of its running plan
+			command.request.TimeoutSeconds = command.timeout.Seconds()
+		}
 		if err := command.parse(); err != nil {
 			return err
 		}
@@ -139,7 +143,6 @@ func risksHelp() string {
 func (c *cutoverCommand) parse() error {
 	errs := []error{checkWritable("--report", c.reportFile), checkWritable("--export-stranded", c.exportFile)}
 	c.request.Topics = c.topics.texts
-	c.request.TimeoutSeconds = c.timeout.Seconds()
 	for _, word := range c.acceptFlag {
 		risk := status.Risk(word)
 		if err := risk.Validate(); err != nil {
@@ -253,6 +256,9 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 		return err
 	}
 
+	if plan.Joined {
+		fmt.Fprintln(c.stderr, c.joinedText(&plan, time.Now()))
+	}
 	if !plan.State.Finished() {
 		if !shown {
 			c.showPlan(&plan)
@@ -266,6 +272,20 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 	report := cutoverReport{Plan: plan}
 	reportErr := c.report(&report) // also for a plan that has ended early
 	return errors.Join(c.withAcceptingCommand(c.outcome(&report.Plan), plan.Blockers), reportErr)
+}
+
+// joinedText says that the command follows an earlier plan, and how that plan differs from the command.
+func (c *cutoverCommand) joinedText(plan *cutover.Plan, now time.Time) string {
+	text := fmt.Sprintf("Joined the %s %s of %s, which is already running.",
+		plan.Kind, plan.ID, human.Plural(plan.Totals.Topics, "topic"))
+	if left := plan.Deadline.Sub(now).Round(time.Second); left > 0 {
+		text += fmt.Sprintf(" Its timeout ends in %s.", left)
+	}
+	if !slices.Equal(slices.Sorted(slices.Values(plan.Accept)), slices.Sorted(slices.Values(c.request.Accept))) {
+		accepted := cmp.Or(strings.Join(plan.Command("").Accept, ","), "none")
+		text += " It keeps its own --accept (" + accepted + ")."
+	}
+	return text
 }
 
 // withAcceptingCommand adds the command that continues despite all blockers, if there is one. The operator can neither
@@ -702,14 +722,16 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 	progress := stepProgress{w: c.stderr}
 	progress.show(started, time.Now())
 
+	deadline := started.Deadline
 	for responded := time.Now(); backoff.Sleep(ctx, cutoverPoll); {
-		overdue := !started.Deadline.IsZero() && time.Since(started.Deadline) > deadlineGracePeriod
+		overdue := !deadline.IsZero() && time.Since(deadline) > deadlineGracePeriod
 		plan, err := readProgress(ctx, mirror, started.ID, overdue)
 		if client.IsNotFound(err) { // a reverse direction is removed after it has returned its topics and copied its plans
 			plan, err = readProgress(ctx, mirror.ForRoute(mirror.Route), started.ID, overdue)
 		}
 		if err == nil {
 			responded = time.Now()
+			deadline = plan.Deadline // a repeated command can change it
 			progress.show(&plan, responded)
 			if plan.State.Finished() || overdue {
 				return plan, nil

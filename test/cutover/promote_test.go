@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -107,6 +108,33 @@ func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
 		w.a.produce("orders", 1)
 		w.b.AwaitValues("orders", w.a.Values("orders"))
 		m.awaitStatus(status.StateMirroring, 0)
+	})
+}
+
+func TestRepeatedPromoteAppliesANewTimeout(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		m := w.run()
+		m.caughtUp()
+		defer w.a.keepProducing("orders")()
+		first := m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 3600})
+		require.False(t, first.Joined)
+		m.awaitBlocker(first, status.SourceStillWritten)
+
+		for _, unchanged := range []request{{TimeoutSeconds: 3600}, {}, {TimeoutSeconds: 1, DryRun: true}} {
+			unchanged.Kind = cutover.Promote
+			again := m.begin(unchanged)
+			require.True(t, again.Joined)
+			require.Equal(t, first.Deadline, again.Deadline)
+		}
+		longer := m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 7200})
+		require.Greater(t, longer.Deadline.Sub(first.Deadline), time.Hour)
+
+		shorter := m.command("promote", "--timeout", "5s", "--yes")
+		require.Contains(t, shorter.Stderr, "Joined the promote "+first.ID)
+		ended, err := m.Cutover(m.ctx(), first.ID)
+		require.NoError(t, err)
+		require.Equal(t, planstate.TimedOut, ended.State)
 	})
 }
 

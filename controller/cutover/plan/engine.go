@@ -112,6 +112,21 @@ func (e *Engine[D]) Start(ctx context.Context, planned *Plan[D], label string, t
 	return nil
 }
 
+// Revise stores a change to a running plan, such as a new deadline. The engine then discards the result of the current
+// attempt, and repeats it. Revise does nothing if the plan has finished.
+func (e *Engine[D]) Revise(ctx context.Context, id string, change func(next *Plan[D])) error {
+	return e.store.update(ctx, func(list *List[D]) (map[string]*Plan[D], error) {
+		old := list.Get(id)
+		if old == nil || old.State != planstate.Running {
+			return map[string]*Plan[D]{}, nil
+		}
+		next := old.clone()
+		change(next)
+		next.Revision++
+		return map[string]*Plan[D]{id: next}, nil
+	})
+}
+
 // Cancel ends a plan for the topics that are at a step that does not commit. It continues for the other topics.
 // Errors: *route.NotFoundError and ErrCommitted.
 func (e *Engine[D]) Cancel(ctx context.Context, id, reason string) (*Plan[D], error) {

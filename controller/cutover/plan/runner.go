@@ -189,9 +189,9 @@ func (r *runner[D]) attempt(ctx context.Context, old *Plan[D], step string) (nex
 	return next, moved, result.Err
 }
 
-var errReplaced = errors.New("the plan was canceled")
+var errReplaced = errors.New("the plan was canceled or revised")
 
-// replace stores the next state of a plan, unless the plan has been canceled in the meantime.
+// replace stores the next state of a plan, unless the plan has been canceled or revised in the meantime.
 func (r *runner[D]) replace(ctx context.Context, old, next *Plan[D]) error {
 	if next.Outcome != "" {
 		if err := r.engine.driver.Ending(ctx, old, next); err != nil {
