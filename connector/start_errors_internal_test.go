@@ -27,15 +27,15 @@ func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	pair, part := assignOne(t, c, nil)
 	require.Equal(t, status.StateStarting, c.Shown()[0].State)
 	c.table.setTargets(pair, pair.TargetOf)
-	c.starter.reporter.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("no such target"))
+	c.starter.reporter.markFailed(pair.parts, status.ConfigurationInvalid.Haltf("no such target"))
 	s := c.Shown()[0]
 	require.Equal(t, status.StateHalted, s.State)
 	require.Equal(t, "t", s.TargetTopic)
 	require.EqualValues(t, -1, s.LagRecords)
 
 	c.starter.reporter.markFailed(pair.parts, io.EOF)
-	require.True(t, status.Has(c.Shown()[0].Conditions, status.TargetTopicUnusable), "a retriable error must not hide the halt")
-	c.starter.reporter.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("again"))
+	require.True(t, status.Has(c.Shown()[0].Conditions, status.ConfigurationInvalid), "a retriable error must not hide the halt")
+	c.starter.reporter.markFailed(pair.parts, status.ConfigurationInvalid.Haltf("again"))
 	require.NoError(t, c.starter.startTopic(t.Context(), pair))
 	require.Equal(t, status.StateStarting, c.Shown()[0].State)
 	require.NotNil(t, part.lane)
@@ -71,7 +71,7 @@ func TestNewPartitionsThatCannotStartAreLoggedOnce(t *testing.T) {
 	require.Equal(t, leaderless.reason, fresh.reason)
 
 	logged.Reset()
-	c.starter.reporter.markFailed([]*partition{fresh}, status.TargetTopicUnusable.Haltf("no such target"))
+	c.starter.reporter.markFailed([]*partition{fresh}, status.ConfigurationInvalid.Haltf("no such target"))
 	require.NotContains(t, logged.String(), "[WARN]", "the event of a halt is logged, so a warning would repeat it")
 }
 
@@ -106,7 +106,7 @@ func TestMissingSourceTopicHaltsOnlyItself(t *testing.T) {
 	require.Equal(t, halted, part.state)
 	require.Equal(t, status.ACLMissing, part.halt.Code)
 
-	c.starter.reporter.markFailed(topic.parts, status.TargetTopicUnusable.Haltf("create target topic: %w", kerr.ClusterAuthorizationFailed))
+	c.starter.reporter.markFailed(topic.parts, status.ConfigurationInvalid.Haltf("create target topic: %w", kerr.ClusterAuthorizationFailed))
 	require.Equal(t, status.ACLMissing, part.halt.Code)
 }
 

@@ -256,7 +256,7 @@ func (r *Status) statusLocked(part *partition) (report status.Partition) {
 		case part.halt != nil:
 			report.Conditions = append(report.Conditions, *part.halt)
 			if part.halt.Code == status.ConfigConflict { // that code alone describes a partition that is still copied
-				report.Add(status.TargetTopicUnusable, part.halt.Message)
+				report.Add(status.ConfigurationInvalid, part.halt.Message)
 			}
 		case part.state == awaitingPadding:
 			r.addPadding(&report, paused)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -215,8 +216,28 @@ func (l *Lane) applyDivergedPolicyLocked(failure *route.PartitionError) *route.P
 		}
 		l.pos.requestBump(EpochBump{Cause: Diverged, At: at, Reason: failure.Error()})
 	case Halt, Skip, DeadLetter, Raise, Stop: // only Halt is valid for this kind of error
+		at, known := l.in.divergedAt(failure.Err)
+		if !known {
+			at = route.NoOffset
+		}
+		return l.withResetCommand(failure, at)
 	}
 	return failure
+}
+
+// withResetCommand adds the command that continues a diverged partition without skipping a record. The source has the
+// copied records before the offset at, which is NoOffset if no such offset is known.
+func (l *Lane) withResetCommand(failure *route.PartitionError, at route.Offset) *route.PartitionError {
+	effect := "continue"
+	position := strconv.FormatInt(int64(at), 10)
+	if at == route.NoOffset {
+		effect = "copy the whole partition again after the old copies"
+		position = "earliest"
+	}
+	completed := *failure
+	completed.Err = fmt.Errorf("%w; to %s, run %s", failure.Err, effect,
+		route.ResetCommand(l.stream.deps.Route, l.plan.Source, position))
+	return &completed
 }
 
 // A lane normally learns the source's end offset from its fetch responses. If the lane does not fetch, its reported lag

@@ -104,7 +104,8 @@ func TestDivergedSourceByPolicy(t *testing.T) {
 		at             route.Offset
 		why            string
 	}{
-		"halt":                      {Halt, diverges(fakeDivergenceError{0, 1}), 0, 0, "another log"},
+		"halt":                      {Halt, diverges(fakeDivergenceError{0, 1}), 0, 0, "--to 1"},
+		"halt, no offset known":     {Halt, diverges(errDisk), 0, 0, "--to earliest"},
 		"continue":                  {Continue, diverges(fakeDivergenceError{0, 1}), Diverged, 1, "another log"},
 		"continue, no offset known": {Continue, diverges(errDisk), 0, 0, "causeway partitions reset"},
 		"recopy":                    {Recopy, diverges(errDisk), CopyAgain, 0, "disk on fire"},

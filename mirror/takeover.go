@@ -387,6 +387,7 @@ func (l *Lane) sourceDivergedLocked(at route.Offset, err error) {
 	case Continue: // it is unknown which of the copied records the source still has, so copy again from the checkpoint
 		l.pos.requestBump(EpochBump{Cause: Uncounted, Reason: f.Error()})
 	case Halt, Skip, DeadLetter, Raise, Stop: // only Halt is valid for this kind of error
+		f = l.withResetCommand(f, min(at, l.pos.checkpoint.SourceOffset))
 	}
 	l.haltLocked(f)
 }

@@ -260,7 +260,7 @@ func (j *job) deleteRecords(ctx context.Context, log targetLog, before route.Off
 		return status.ACLMissing.Halt(j.deps.Target.Denied(cluster.TopicACL("Delete", j.Target.Topic),
 			kerr.TopicAuthorizationFailed))
 	case errors.Is(err, wire.ErrUnsupported), permanent(err):
-		return status.TargetTopicUnusable.Haltf("the target does not allow DeleteRecords: %w", err)
+		return status.ConfigurationInvalid.Haltf("the target does not allow DeleteRecords: %w", err)
 	case err == nil:
 		j.policyChanges = 0
 	}

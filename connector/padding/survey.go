@@ -79,11 +79,11 @@ func (c *copier) checkTarget(ctx context.Context, target logscan.Log) error {
 	defer conn.Close()
 	const metadata, kafka31 = 3, 12 // the release that added the delete horizon also added Metadata v12
 	if conn.MaxVersion(metadata) < kafka31 {
-		return status.TargetTopicUnusable.Haltf("the target is older than Kafka 3.1")
+		return status.ConfigurationInvalid.Haltf("the target is older than Kafka 3.1")
 	}
 	// A broker that recompresses the last filler drops its delete horizon.
 	if name := c.Configs[topicconfig.CompressionType]; name != "producer" && c.writer.format.codec != codecFor(name, nil, false) {
-		return status.TargetTopicUnusable.Haltf("the route does not send batches in the target topic's compression.type %s",
+		return status.ConfigurationInvalid.Haltf("the route does not send batches in the target topic's compression.type %s",
 			name)
 	}
 	if err := c.deps.Target.CheckMarkers(ctx); err != nil {

@@ -30,7 +30,7 @@ func (m *Manager) CheckCompactionLag(ctx context.Context, target string) error {
 
 func haltIfRejected(err error) error {
 	if rejected(err) {
-		return status.TargetTopicUnusable.Halt(err)
+		return status.ConfigurationInvalid.Halt(err)
 	}
 	return err
 }

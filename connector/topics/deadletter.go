@@ -32,7 +32,7 @@ func (m *Manager) WriteDeadLetter(
 // deadLetterError turns an error that a retry cannot fix into a *status.HaltError.
 func deadLetterError(err error) error {
 	if errors.Is(err, wire.ErrRejected) || errors.Is(err, wire.ErrTooLarge) || errclass.Of(err) == errclass.Authorization {
-		return status.TargetTopicUnusable.Halt(err)
+		return status.ConfigurationInvalid.Halt(err)
 	}
 	return err
 }

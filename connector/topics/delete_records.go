@@ -43,11 +43,11 @@ func (m *Manager) AllowDeleteRecords(ctx context.Context, target string) error {
 	case policy == "compact":
 		err = m.changeTemporarily(ctx, group, target, now, compactWithDeleteRecords())
 	default:
-		return status.TargetTopicUnusable.Haltf(
+		return status.ConfigurationInvalid.Haltf(
 			"target topic %s rejects DeleteRecords (POLICY_VIOLATION), although its cleanup.policy is %s", target, policy)
 	}
 	if rejected(err) {
-		return status.TargetTopicUnusable.Haltf(
+		return status.ConfigurationInvalid.Haltf(
 			"compacted target topic %s rejects DeleteRecords, and its cleanup.policy cannot be changed: %w", target, err)
 	}
 	return err

@@ -93,7 +93,7 @@ func (m *Manager) Provision(
 		case have >= want:
 			m.confirmGrowth(ctx, p.Mapping, have)
 		case have == 0 && !m.cfg.Create:
-			failed[p.Mapping.Source] = status.TargetTopicUnusable.Haltf(
+			failed[p.Mapping.Source] = status.ConfigurationInvalid.Haltf(
 				"target topic %s: does not exist, and create-topics is false", name)
 		case have == 0:
 			missing[name] = append(missing[name], p.Mapping.Source)
@@ -193,7 +193,7 @@ func (m *Manager) create(ctx context.Context, creator Creator, specs []Topic, gr
 func creationError(cause error) error {
 	err := fmt.Errorf("create target topic: %w", cause)
 	if rejected(cause) {
-		return status.TargetTopicUnusable.Halt(err)
+		return status.ConfigurationInvalid.Halt(err)
 	}
 	return err
 }
@@ -267,9 +267,9 @@ func (m *Manager) align(p *Pair) (err error) {
 	case err == nil:
 		return nil
 	case p.growErr != nil:
-		return status.TargetTopicUnusable.Haltf("%w; adding partitions failed: %w", err, p.growErr)
+		return status.ConfigurationInvalid.Haltf("%w; adding partitions failed: %w", err, p.growErr)
 	}
-	return status.TargetTopicUnusable.Halt(err)
+	return status.ConfigurationInvalid.Halt(err)
 }
 
 // noZstd reports whether the target's brokers lack Produce v7, the first version that may carry zstd (KIP-110).

@@ -29,11 +29,15 @@ func facts(current *leader, assigned []string) (promoted []status.Expected, cond
 
 	var outcomes []status.Condition
 	topics := map[status.Code][]string{}
+	toUndo := laterWave(own.Promoted)
 	for _, promotion := range listPromotions(own.Table) {
 		if _, stopping := slices.BinarySearch(assigned, promotion.Topic); stopping {
 			continue
 		}
 		outcome := outcomeOf(&promotion, both, current.route)
+		if outcome.Code == status.FailedOver {
+			outcome.RemedyTopics = toUndo
+		}
 		outcomes = append(outcomes, outcome)
 		topics[outcome.Code] = append(topics[outcome.Code], promotion.Topic)
 		if outcome.Code != status.FailedBack {
@@ -53,6 +57,37 @@ func facts(current *leader, assigned []string) (promoted []status.Expected, cond
 		}
 	}
 	return promoted, conditions
+}
+
+// laterWave returns the topics of the latest failover, if other cutovers have promoted topics too. An undo of the whole
+// route would also take back those topics, whose applications have moved.
+func laterWave(promoted map[string]*topicstate.Promotion) (topics []string) {
+	var latest *topicstate.Promotion
+	for _, record := range promoted {
+		failedOver := !record.Settled() && record.Kind != topicstate.KindPromote
+		if failedOver && (latest == nil || record.At.After(latest.At)) {
+			latest = record
+		}
+	}
+	if latest == nil {
+		return nil
+	}
+
+	others := false
+	for name, record := range promoted {
+		switch {
+		case record.Settled():
+		case record.Plan == latest.Plan:
+			topics = append(topics, name)
+		default:
+			others = true
+		}
+	}
+	if !others {
+		return nil
+	}
+	slices.Sort(topics)
+	return topics
 }
 
 // gapConditions returns the conditions of the known gaps. The gaps of a topic that has left the direction stay stored, so
@@ -127,6 +162,7 @@ func (p *Promotion) statuses(outcome status.Condition) []status.Expected {
 		*out = status.Expected{Source: at.source(), TargetTopic: at.TargetTopic, RecoveryPointSeconds: -1, Measured: &measured}
 		out.CompleteUntil = p.RecoveryPoint
 		out.Conditions = []status.Condition{outcome.Code.OfPartition(at.source(), outcome.Message).From(outcome.Since)}
+		out.Conditions[0].RemedyTopics = outcome.RemedyTopics
 		if !p.FailedBack && p.Retired.IsZero() && at.Missing < 0 {
 			out.Add(status.StrandedUnknown, "")
 		}

@@ -73,6 +73,9 @@ func (c Context) withClusters(text string) string {
 	if !strings.Contains(text, "{") { // building a Replacer for each of thousands of partitions is slow
 		return text
 	}
+	if c.Source == "" {
+		return status.Text{Summary: text}.General().Summary
+	}
 	source := "cluster " + c.Source
 	target := "cluster " + c.Target
 	roles := []string{"{active}", source, "{standby}", target}
@@ -193,7 +196,7 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return Messages(e.Blockers) }
 
-// Refusal returns a *RefusedError with one blocker. The texts of the code must not name a cluster.
+// Refusal returns a *RefusedError with one blocker. Its texts name the clusters by their roles.
 func Refusal(routeName string, code status.Code, detail string, in ...status.Procedure) error {
 	var found Set
 	found.Add(Refuses.On(code), detail)

@@ -16,7 +16,7 @@ import (
 // codes returns the codes that the route's status would show now.
 func (r *rig) codes() (codes []status.Code) {
 	o := r.Observation()
-	for _, c := range o.Current(time.Now(), status.GroupsUnknown) {
+	for _, c := range o.Current(time.Now(), status.InventoryUnknown) {
 		codes = append(codes, c.Code)
 	}
 	return codes
@@ -46,7 +46,7 @@ func TestObservationListsWhatAFailoverWouldNotCover(t *testing.T) {
 			t.Parallel()
 			r := newRig(t)
 			row.change(r)
-			require.Equal(t, []status.Code{status.GroupsUnknown}, r.codes())
+			require.Equal(t, []status.Code{status.InventoryUnknown}, r.codes())
 			r.round()
 			require.Equal(t, row.want, r.codes())
 		})

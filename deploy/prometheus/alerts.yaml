@@ -1,4 +1,4 @@
-# Alert rules for Causeway. docs/reference/metrics.md describes the metrics, and docs/reference/runbook.md describes each alert and each code.
+# Alert rules for Causeway. docs/reference/metrics.md describes the metrics, and docs/reference/runbook.md describes each alert and each condition.
 #
 # The rules have no health check of their own. They read the verdict that `causeway status` shows. Routes of different
 # deployments may have the same name, so each deployment needs its own scrape job, whose name starts with "causeway".
@@ -12,41 +12,41 @@ groups:
       # its unreachable source has been retired.
       - alert: CausewayRouteError
         expr: >-
-          max by (job, route, direction, code) (causeway_conditions{severity="error",code!~"no_worker|worker_unresponsive"}
+          max by (job, route, direction, condition) (causeway_conditions{severity="error",condition!="process_missing"}
           and on (job, instance, route, direction) causeway_route_healthy)
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has the error {{ $labels.code }}."
-          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.code }}"
-      # These conditions are normal for a short time, while processes start, stop or take over from each other.
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has the error {{ $labels.condition }}."
+          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.condition }}"
+      # This condition is normal for a short time, while processes start, stop or take over from each other.
       - alert: CausewayNoLeaderOrWorker
         expr: >-
-          max by (job, route, direction, code) (causeway_conditions{code=~"no_leader|no_worker|worker_unresponsive"}
+          max by (job, route, direction, condition) (causeway_conditions{condition="process_missing"}
           and on (job, instance, route, direction) causeway_route_healthy)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has had the condition {{ $labels.code }} for 2 minutes."
-          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.code }}"
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has had the condition {{ $labels.condition }} for 2 minutes."
+          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.condition }}"
       - alert: CausewayFailedOver
-        expr: max by (job, route, direction, code) (causeway_conditions{code="failed_over"} and on (job, instance, route, direction) causeway_route_healthy)
+        expr: max by (job, route, direction, condition) (causeway_conditions{condition="failed_over"} and on (job, instance, route, direction) causeway_route_healthy)
         for: 15s
         labels: {severity: warning}
         annotations:
           summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has failed over. New records are not replicated."
-          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.code }}"
+          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.condition }}"
       - alert: CausewayRouteWarning
         expr: >-
-          max by (job, route, direction, code) (
-          (causeway_conditions{severity="warning",code!~"no_leader|failed_over"} or causeway_conditions{code="cutover_in_progress"})
+          max by (job, route, direction, condition) (
+          (causeway_conditions{severity="warning",condition!~"process_missing|failed_over"} or causeway_conditions{condition="cutover_in_progress"})
           and on (job, instance, route, direction) causeway_route_healthy)
           unless on (job, route, direction) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has had the condition {{ $labels.code }} for 5 minutes."
-          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.code }}"
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has had the condition {{ $labels.condition }} for 5 minutes."
+          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.condition }}"
       # This rule catches a route whose conditions alternate or come and go, so that no rule above fires.
       - alert: CausewayRouteUnhealthy
         expr: >-
@@ -58,18 +58,18 @@ groups:
         annotations:
           summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has been unhealthy for most of the last 10 minutes."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayrouteunhealthy
-      # An unhealthy route has one of the alerts above. The excluded codes have no effect on a failover.
+      # An unhealthy route has one of the alerts above. The label failover is empty if a condition has no effect on it.
       - alert: CausewayFailoverNotReady
         expr: >-
-          (max by (job, route, direction, code) (causeway_conditions{severity="info",code!~"cutover_in_progress|copy_only|clients_held|promoted|retired|failed_back|topic_pattern_unmatched|group_pattern_unmatched|state_not_durable|throttled|rate_limited|records_skipped|source_topic_deleted|client_list_incomplete|copies_not_purged|offsets_aligning|streams_state_invalid"}
+          (max by (job, route, direction, condition) (causeway_conditions{severity="info",failover!=""}
           and on (job, instance, route, direction) causeway_route_failover_ready == 0)
           or on (job, route, direction) min by (job, route, direction) (causeway_route_failover_ready) == 0)
           unless on (job, route, direction) causeway_route_healthy == 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} is healthy, but a failover would not cover everything{{ with $labels.code }}: {{ . }}{{ end }}."
-          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ or $labels.code \"causewayfailovernotready\" }}"
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} is healthy, but a failover would not cover everything{{ with $labels.condition }}: {{ . }}{{ end }}."
+          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ or $labels.condition \"causewayfailovernotready\" }}"
       # Replace 300 with your recovery point objective in seconds. A route that has ended has no failover readiness.
       - alert: CausewayRecoveryPointHigh
         expr: max by (job, route, direction) (causeway_recovery_point_seconds) > 300 and on (job, route, direction) causeway_route_failover_ready
@@ -82,7 +82,7 @@ groups:
       - alert: CausewayRouteLagging
         expr: >-
           max by (job, route, direction) (ALERTS{alertname="CausewayRecoveryPointHigh",alertstate="firing"})
-          unless on (job, route, direction) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing",code!="topic_missing"}
+          unless on (job, route, direction) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing",condition!="topic_not_mirrored"}
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -98,18 +98,21 @@ groups:
           summary: "The recovery point of {{ $value }} partitions of route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} is unknown. Any number of their records may be missing from the target."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayrecoverypointunknown
 
-  # These alerts report events after which the route may be healthy again. increase() misses the events that a new process
-  # has counted before its first scrape, so the rules add "or (… unless … offset 15m)".
+  # These alerts report events after which the route may be healthy again. increase() misses the events that were
+  # counted before the first scrape of a series, or during a gap in it. The rules therefore also compare a counter with
+  # the last value that it had 15 minutes ago or earlier.
   - name: causeway-events
     rules:
       # If the loss has halted a partition, CausewayRouteError has already paged.
       - alert: CausewayRecordsLost
         expr: >-
           sum by (job, route, direction, type) (increase(causeway_events_total{type="range_skipped"}[15m]) > 0
-          or (causeway_events_total{type="range_skipped"} unless causeway_events_total{type="range_skipped"} offset 15m)) > 0
+          or (causeway_events_total{type="range_skipped"}
+          unless causeway_events_total{type="range_skipped"} == last_over_time(causeway_events_total{type="range_skipped"}[1d] offset 15m))) > 0
           or (sum by (job, route, direction, type) (increase(causeway_error_events_total{type="target_changed"}[15m]) > 0
-          or (causeway_error_events_total{type="target_changed"} unless causeway_error_events_total{type="target_changed"} offset 15m)) > 0
-          unless on (job, route, direction) max_over_time(ALERTS{alertname="CausewayRouteError",alertstate="firing",code="target_lost_records"}[15m]))
+          or (causeway_error_events_total{type="target_changed"}
+          unless causeway_error_events_total{type="target_changed"} == last_over_time(causeway_error_events_total{type="target_changed"}[1d] offset 15m))) > 0
+          unless on (job, route, direction) max_over_time(ALERTS{alertname="CausewayRouteError",alertstate="firing",condition="records_lost"}[15m]))
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -120,7 +123,7 @@ groups:
           sum by (job, route, direction, type) (
           increase(causeway_events_total{type=~"duplicates_possible|foreign_writer|source_diverged|topic_recreated|disk_full|spill_failed|spill_corrupt|spill_set_aside"}[15m]) > 0
           or (causeway_events_total{type=~"duplicates_possible|foreign_writer|source_diverged|topic_recreated|disk_full|spill_failed|spill_corrupt|spill_set_aside"}
-          unless causeway_events_total offset 15m)) > 0
+          unless causeway_events_total == last_over_time(causeway_events_total[1d] offset 15m))) > 0
         labels: {severity: warning}
         annotations:
           summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} reported {{ $labels.type }}. The target may differ from the source."

@@ -12,20 +12,20 @@ tests:
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1 0x19 1x20"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c2",route="r"}', values: "1 0x19 1x20"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "1 0x19 1x20"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="source_unreachable",severity="error"}', values: "_ 1x19 stale"}
-      - {series: 'causeway_conditions{job="causeway",instance="c2",route="r",code="source_unreachable",severity="error"}', values: "_ 1x19 stale"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="partition_not_started",severity="warning"}', values: "_ 4x19 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="source_unreachable",code="source_unreachable",severity="error"}', values: "_ 1x19 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c2",route="r",condition="source_unreachable",code="source_unreachable",severity="error"}', values: "_ 1x19 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="partition_not_started",severity="warning"}', values: "_ 4x19 stale"}
       - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r",topic="a",partition="0"}', values: "0+60x20 0x20"}
       - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r",topic="b",partition="0"}', values: "0+60x20 0x20"}
     promql_expr_test:
       - eval_time: 1m15s
-        expr: &firing count by (alertname, route, code, type, reason) (ALERTS{alertstate="firing"})
+        expr: &firing count by (alertname, route, condition, type, reason) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {labels: '{alertname="CausewayRouteError",route="r",code="source_unreachable"}', value: 1}
+          - {labels: '{alertname="CausewayRouteError",route="r",condition="source_unreachable"}', value: 1}
       - eval_time: 20m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayRouteError",route="r",code="source_unreachable"}', value: 1}
+          - {labels: '{alertname="CausewayRouteError",route="r",condition="source_unreachable"}', value: 1}
           - {labels: '{alertname="CausewayRecoveryPointHigh",route="r"}', value: 1}
       - eval_time: 22m
         expr: *firing
@@ -37,7 +37,7 @@ tests:
       - eval_time: 2m
         alertname: CausewayRouteError
         exp_alerts:
-          - exp_labels: {job: causeway, route: r, code: source_unreachable, severity: critical}
+          - exp_labels: {job: causeway, route: r, condition: source_unreachable, severity: critical}
             exp_annotations:
               summary: "Route r has the error source_unreachable."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#source_unreachable
@@ -48,16 +48,16 @@ tests:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "0x7 1x11 0 1x9 0x3 stale"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "0x7 1x11 0 1x9 0x3 stale"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="no_leader",severity="warning"}', values: "1 1 stale"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="no_worker",severity="error"}', values: "_ _ 1x5 stale"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="partition_draining",severity="warning"}', values: "_x20 3 stale"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="draining",severity="warning"}', values: "_x31 1x3 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_leader",severity="warning"}', values: "1 1 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_worker",severity="error"}', values: "_ _ 1x5 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="partition_draining",severity="warning"}', values: "_x20 3 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="draining",severity="warning"}', values: "_x31 1x3 stale"}
       - {series: 'causeway_recovery_point_unknown_partitions{job="causeway",instance="c1",route="r"}', values: "4x7 0x26 stale"}
       - {series: 'up{job="causeway",instance="c1"}', values: "1x34 0 0 stale"}
       - {series: 'up{job="causeway",instance="c2"}', values: "_x30 0 1x60"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c2",route="r"}', values: "_x32 0x3 1x60"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c2",route="r"}', values: "_x32 0x3 1x60"}
-      - {series: 'causeway_conditions{job="causeway",instance="c2",route="r",code="worker_unresponsive",severity="error"}', values: "_x34 1 1 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c2",route="r",condition="process_missing",code="worker_unresponsive",severity="error"}', values: "_x34 1 1 stale"}
     promql_expr_test:
       - eval_time: 20m
         expr: *firing
@@ -71,8 +71,8 @@ tests:
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "0x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="no_worker",severity="error"}', values: "1x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="partition_not_started",severity="warning"}', values: "4x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_worker",severity="error"}', values: "1x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="partition_not_started",severity="warning"}', values: "4x30"}
     promql_expr_test:
       - eval_time: 1m45s
         expr: *firing
@@ -80,7 +80,7 @@ tests:
       - eval_time: 20m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayNoLeaderOrWorker",route="r",code="no_worker"}', value: 1}
+          - {labels: '{alertname="CausewayNoLeaderOrWorker",route="r",condition="process_missing"}', value: 1}
 
   - name: a route fails over and is then retired, while its worker still sees the source as unreachable
     interval: 1m
@@ -89,21 +89,21 @@ tests:
       - {series: 'causeway_route_info{job="causeway",instance="c1",route="r"}', values: "1x60"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "0x19 1x40"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "0x19 stale"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="failed_over",severity="warning"}', values: "1x19 stale"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="retired",severity="info"}', values: "_x20 1x40"}
-      - {series: 'causeway_conditions{job="causeway",instance="w1",route="r",code="source_unreachable",severity="error"}', values: "1x60"}
-      - {series: 'causeway_conditions{job="causeway",instance="w1",route="r",code="worker_view",severity="info"}', values: "1x60"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="failed_over",code="failed_over",severity="warning"}', values: "1x19 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="promoted",code="retired",severity="info"}', values: "_x20 1x40"}
+      - {series: 'causeway_conditions{job="causeway",instance="w1",route="r",condition="source_unreachable",code="source_unreachable",severity="error"}', values: "1x60"}
+      - {series: 'causeway_conditions{job="causeway",instance="w1",route="r",condition="status_unknown",code="worker_view",severity="info"}', values: "1x60"}
       - {series: 'causeway_recovery_point_unknown_partitions{job="causeway",instance="c1",route="r"}', values: "0x19 4x40"}
       - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r",topic="a",partition="0"}', values: "0x19 900x40"}
     promql_expr_test:
       - eval_time: 15s
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayFailedOver",route="r",code="failed_over"}', value: 1}
+          - {labels: '{alertname="CausewayFailedOver",route="r",condition="failed_over"}', value: 1}
       - eval_time: 19m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayFailedOver",route="r",code="failed_over"}', value: 1}
+          - {labels: '{alertname="CausewayFailedOver",route="r",condition="failed_over"}', value: 1}
       - eval_time: 21m
         expr: *firing
         exp_samples: []
@@ -116,38 +116,38 @@ tests:
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "0x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="route_paused",severity="warning"}', values: "1x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="paused",code="route_paused",severity="warning"}', values: "1x30"}
       - {series: 'causeway_route_healthy{job="causeway-2",instance="c1",route="r"}', values: "0x30"}
-      - {series: 'causeway_conditions{job="causeway-2",instance="c1",route="r",code="acl_missing",severity="error"}', values: "2x30"}
+      - {series: 'causeway_conditions{job="causeway-2",instance="c1",route="r",condition="partition_halted",code="acl_missing",severity="error"}', values: "2x30"}
     promql_expr_test:
       - eval_time: 4m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayRouteError",route="r",code="acl_missing"}', value: 1}
+          - {labels: '{alertname="CausewayRouteError",route="r",condition="partition_halted"}', value: 1}
       - eval_time: 20m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayRouteError",route="r",code="acl_missing"}', value: 1}
-          - {labels: '{alertname="CausewayRouteWarning",route="r",code="route_paused"}', value: 1}
+          - {labels: '{alertname="CausewayRouteError",route="r",condition="partition_halted"}', value: 1}
+          - {labels: '{alertname="CausewayRouteWarning",route="r",condition="paused"}', value: 1}
 
   - name: a cutover does not finish
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="cutover_in_progress",severity="info"}', values: "1x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="cutover_in_progress",code="cutover_in_progress",severity="info"}', values: "1x30"}
     promql_expr_test:
       - eval_time: 6m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayRouteWarning",route="r",code="cutover_in_progress"}', value: 1}
+          - {labels: '{alertname="CausewayRouteWarning",route="r",condition="cutover_in_progress"}', value: 1}
 
   - name: a warning comes and goes
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "0 0 0 1 0 0 0 1 0 0 0 1 0 0 0 1"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="target_failing",severity="warning"}', values: "1 1 1 stale 1 1 1 stale 1 1 1 stale 1 1 1 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="cluster_degraded",code="target_failing",severity="warning"}', values: "1 1 1 stale 1 1 1 stale 1 1 1 stale 1 1 1 stale"}
     promql_expr_test:
       - eval_time: 9m
         expr: *firing
@@ -157,14 +157,14 @@ tests:
         exp_samples:
           - {labels: '{alertname="CausewayRouteUnhealthy",route="r"}', value: 1}
 
-  - name: healthy routes are not ready for a failover, with and without a code
+  - name: healthy routes are not ready for a failover, with and without a condition
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x30"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "0x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="group_not_selected",severity="info"}', values: "3x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="throttled",severity="info"}', values: "1x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="group_not_selected",code="group_not_selected",failover="not ready",severity="info"}', values: "3x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="lagging",code="throttled",severity="info"}', values: "1x30"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="s"}', values: "1x30"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="s"}', values: "0x30"}
     promql_expr_test:
@@ -174,7 +174,7 @@ tests:
       - eval_time: 11m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayFailoverNotReady",route="r",code="group_not_selected"}', value: 1}
+          - {labels: '{alertname="CausewayFailoverNotReady",route="r",condition="group_not_selected"}', value: 1}
           - {labels: '{alertname="CausewayFailoverNotReady",route="s"}', value: 1}
 
   - name: a route falls behind, and its only error does not explain that
@@ -183,13 +183,13 @@ tests:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "0x30"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "0x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="topic_missing",severity="error"}', values: "1x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="topic_not_mirrored",code="topic_missing",severity="error"}', values: "1x30"}
       - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r",topic="a",partition="0"}', values: "0+60x30"}
     promql_expr_test:
       - eval_time: 10m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayRouteError",route="r",code="topic_missing"}', value: 1}
+          - {labels: '{alertname="CausewayRouteError",route="r",condition="topic_not_mirrored"}', value: 1}
           - {labels: '{alertname="CausewayRecoveryPointHigh",route="r"}', value: 1}
           - {labels: '{alertname="CausewayRouteLagging",route="r"}', value: 1}
 
@@ -199,7 +199,7 @@ tests:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x30"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",severity="info",code="copy_only"}', values: "1x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",severity="info",condition="copy_only",code="copy_only"}', values: "1x30"}
       - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "0x19 400x10"}
     promql_expr_test:
       - eval_time: 15m
@@ -245,19 +245,33 @@ tests:
         expr: *firing
         exp_samples: []
 
+  - name: old events do not fire again when their series return after a gap, but a new event does
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
+      - {series: 'causeway_events_total{job="causeway",instance="c1",route="r",type="range_skipped"}', values: "0x4 1x24 stale _x29 1x20"}
+      - {series: 'causeway_events_total{job="causeway",instance="c1",route="r",type="source_diverged"}', values: "0x4 1x24 stale _x29 1x20"}
+      - {series: 'causeway_error_events_total{job="causeway",instance="c1",route="r",type="target_changed"}', values: "0x4 1x24 stale _x29 1x20"}
+      - {series: 'causeway_events_total{job="causeway",instance="c1",route="s",type="range_skipped"}', values: "0x4 1x24 stale _x29 2x20"}
+    promql_expr_test:
+      - eval_time: 65m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="CausewayRecordsLost",route="s",type="range_skipped"}', value: 1}
+
   - name: the target loses records, which halts one route and not the other
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x19 0x4 1x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",code="target_lost_records",severity="error"}', values: "_x20 1x4 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="records_lost",code="target_lost_records",severity="error"}', values: "_x20 1x4 stale"}
       - {series: 'causeway_error_events_total{job="causeway",instance="c1",route="r",type="target_changed"}', values: "0x19 1x40"}
       - {series: 'causeway_error_events_total{job="causeway",instance="c1",route="s",type="target_changed"}', values: "0x19 1x40"}
     promql_expr_test:
       - eval_time: 22m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayRouteError",route="r",code="target_lost_records"}', value: 1}
+          - {labels: '{alertname="CausewayRouteError",route="r",condition="records_lost"}', value: 1}
           - {labels: '{alertname="CausewayRecordsLost",route="s",type="target_changed"}', value: 1}
       - eval_time: 30m
         expr: *firing

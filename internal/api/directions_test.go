@@ -258,3 +258,18 @@ func TestOnlyTheReverseDirectionHasTheDirectionLabel(t *testing.T) {
 	require.NotContains(t, metrics, forward)
 	require.Contains(t, metrics, reverse)
 }
+
+func TestDirectionWithoutTopicsKeepsExportingItsEvents(t *testing.T) {
+	t.Parallel()
+	s := newSplitRoute(t, nil)
+	idle := &routesOf(s.Server).hosted[route.Forward]
+	idle.Listed = false
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "causeway_events_total"}, []string{"type"})
+	idle.Server.deps.Registry.MustRegister(counter)
+	counter.WithLabelValues("range_skipped").Inc()
+	counter.WithLabelValues("disk_full")
+
+	metrics := send(t, s.Server, http.MethodGet, "/metrics").Body.String()
+	require.Contains(t, metrics, `causeway_events_total{type="range_skipped"} 1`)
+	require.NotContains(t, metrics, "disk_full")
+}

@@ -25,7 +25,7 @@ func requireVerdict(t *testing.T, s *Server, cause status.Code, header ...string
 	metrics := send(t, s, http.MethodGet, "/metrics", header...).Body.String()
 	require.Contains(t, metrics, `causeway_route_healthy{route="default"} `+map[bool]string{true: "1", false: "0"}[healthy])
 	if !healthy {
-		require.Contains(t, metrics, `causeway_conditions{code="`+string(cause)+`",route="default"`)
+		require.Contains(t, metrics, `causeway_conditions{code="`+string(cause)+`",condition="`+string(cause.Type())+`"`)
 	}
 	return got
 }
@@ -126,7 +126,8 @@ func TestProcessWithoutRoutesIsNotHealthy(t *testing.T) {
 func TestWorkerExportsItsConditionsButNoVerdict(t *testing.T) {
 	t.Parallel()
 	metrics := send(t, serverOf(t, "worker", nil, unchanged), http.MethodGet, "/metrics").Body.String()
-	require.Contains(t, metrics, `causeway_conditions{code="record_too_large",route="default",severity="error"} 1`)
+	require.Contains(t, metrics,
+		`causeway_conditions{code="record_too_large",condition="partition_halted",failover="not ready",route="default",severity="error"} 1`)
 	for _, name := range []string{"causeway_route_healthy", "causeway_route_failover_ready", "causeway_recovery_point"} {
 		require.NotContains(t, metrics, name)
 	}

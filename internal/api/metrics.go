@@ -52,10 +52,14 @@ func (h exporter) scrape(w http.ResponseWriter, r *http.Request, _ none) error {
 	verdicts.MustRegister(statusCollector{h.routes.identity.Route.ID(), list})
 	registries := []prometheus.Gatherer{h.process, verdicts}
 	servers := map[route.ID]*RouteServer{}
-	for _, hosted := range Listed(h.routes.routes.Hosted()) {
-		if hosted.Server != nil {
+	for _, hosted := range h.routes.routes.Hosted() {
+		switch {
+		case hosted.Server == nil:
+		case hosted.Listed:
 			registries = append(registries, hosted.Server.deps.Registry)
 			servers[hosted.ID()] = hosted.Server
+		default:
+			registries = append(registries, pastEvents{hosted.Server.deps.Registry})
 		}
 	}
 	families, err := gather(registries)
@@ -79,6 +83,23 @@ func (h exporter) scrape(w http.ResponseWriter, r *http.Request, _ none) error {
 	}
 	writePartitionGauges(body, routes)
 	return nil
+}
+
+// pastEvents has the metrics of a direction without topics: the event counters that are above 0. If these series ended
+// and later returned, Prometheus could take their values for new events.
+type pastEvents struct{ all prometheus.Gatherer }
+
+// Gather implements prometheus.Gatherer.
+func (p pastEvents) Gather() ([]*dto.MetricFamily, error) {
+	families, err := p.all.Gather()
+	var counted []*dto.MetricFamily
+	for _, family := range families {
+		family.Metric = slices.DeleteFunc(family.GetMetric(), func(m *dto.Metric) bool { return m.GetCounter().GetValue() == 0 })
+		if strings.HasSuffix(family.GetName(), "_events_total") && len(family.GetMetric()) > 0 {
+			counted = append(counted, family)
+		}
+	}
+	return counted, err
 }
 
 // gather combines the metrics of registries, sorted by name. Unlike prometheus.Gatherers, it does not check and sort all
@@ -225,15 +246,20 @@ func (g routeGauges) of(name, help string, labels ...string) func(value float64,
 }
 
 func (g routeGauges) conditions(r *status.Route) {
-	subjects := map[status.Code]int{} // a code can occur with several scopes
+	type series struct {
+		code     status.Code
+		failover status.Readiness
+	}
+	subjects := map[series]int{} // a reason can occur with several scopes
 	for i := range r.Conditions {
-		subjects[r.Conditions[i].Code] += max(r.Conditions[i].Count, 1)
+		c := &r.Conditions[i]
+		subjects[series{c.Code, c.Failover}] += max(c.Count, 1)
 	}
 	condition := g.of("causeway_conditions",
 		"The number of topics, partitions or groups that a condition concerns, at least 1. Absent unless it holds.",
-		"code", "severity")
-	for code, n := range subjects {
-		condition(float64(n), string(code), string(code.Entry().Severity))
+		"condition", "code", "severity", "failover")
+	for s, n := range subjects {
+		condition(float64(n), string(s.code.Type()), string(s.code), string(s.code.Entry().Severity), string(s.failover))
 	}
 	degraded := g.of("causeway_route_degraded", "1 while the route is degraded, by reason.", "reason")
 	for reason, side := range map[string]string{"source_unreachable": "source", "target_unreachable": "target", "other": ""} {

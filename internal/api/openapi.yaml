@@ -2099,7 +2099,7 @@ components:
         finished: {type: string, format: date-time}
     CutoverFinding:
       type: object
-      description: A condition that blocks a cutover or needs attention. docs/reference/runbook.md lists the codes.
+      description: A condition that blocks a cutover or needs attention.
       required: [condition, code, severity, scope, message, effect, acceptable]
       properties:
         condition: {type: string, description: One of the stable conditions that docs/reference/runbook.md lists., example: clients_active}

@@ -106,14 +106,15 @@ func TestDocumentedCommandsParse(t *testing.T) {
 }
 
 // A remedy may name a flag without its command.
-func TestFlagsInTheRunbookExist(t *testing.T) {
+func TestFlagsInRemediesExist(t *testing.T) {
 	t.Parallel()
 	var hasFlag func(cmd *cobra.Command, name string) bool
 	hasFlag = func(cmd *cobra.Command, name string) bool {
 		return cmd.Flag(name) != nil || slices.ContainsFunc(cmd.Commands(), func(c *cobra.Command) bool { return hasFlag(c, name) })
 	}
 	root := newRoot(io.Discard, io.Discard)
-	for _, m := range regexp.MustCompile("`--([a-z-]+)").FindAllStringSubmatch(document(t, "docs/reference/runbook.md"), -1) {
+	remedies := document(t, "docs/reference/runbook.md") + document(t, "internal/status/catalogue.yaml")
+	for _, m := range regexp.MustCompile("`--([a-z-]+)").FindAllStringSubmatch(remedies, -1) {
 		require.True(t, hasFlag(root, m[1]), "no command has the flag --%s", m[1])
 	}
 }

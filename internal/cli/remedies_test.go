@@ -17,7 +17,7 @@ import (
 func TestCommandsInRemediesHaveTheirRequiredArguments(t *testing.T) {
 	t.Parallel()
 	for _, e := range status.Catalogue() {
-		for _, line := range mentionedLines(e.Remedy + e.Details + fmt.Sprint(e.In)) {
+		for _, line := range mentionedLines(e.Remedy + fmt.Sprint(e.In)) {
 			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
 		}
 		for _, line := range mentionedLines(cmdline.Scope{Route: "east"}.Complete(e.Remedy)) {

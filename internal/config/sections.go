@@ -79,8 +79,8 @@ type Sync struct {
 
 // Readiness configures the [failover readiness](../guides/disaster-recovery.md#the-inventory).
 type Readiness struct {
-	// Items of the inventory that a failover need not cover, each as `CODE` or `CODE:PATTERN`, such as
-	// `group_not_selected:test-.*`. A pattern (RE2) must match the whole subject.
+	// Items of the inventory that a failover need not cover, each as a [condition](runbook.md) or as
+	// `CONDITION:PATTERN`, such as `group_not_selected:test-.*`. A pattern (RE2) must match the whole subject.
 	Ignore []string `yaml:"ignore" reload:"controller"`
 }
 
@@ -90,9 +90,9 @@ func (r Readiness) Ignored() ([]status.Ignore, error) {
 	var errs []error
 	for i, text := range r.Ignore {
 		entry, err := status.ParseIgnore(text)
-		if code, pattern, limited := strings.Cut(text, ":"); err == nil && limited {
+		if _, pattern, limited := strings.Cut(text, ":"); err == nil && limited {
 			names := selection.GroupNames // like those of principals, they can have any character
-			if status.Code(code).Entry().OfTopics {
+			if entry.OfTopics() {
 				names = selection.TopicNames
 			}
 			_, err = names.Compile(pattern)

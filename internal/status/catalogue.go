@@ -35,14 +35,13 @@ const (
 	NotAssessed Readiness = "not assessed"
 )
 
-// Entry describes a code, and what a condition with that code means for the verdict.
+// Entry describes a reason, and what a condition with that reason means for the verdict.
 type Entry struct {
 	Code     Code     `json:"code"     yaml:"code"`
 	Type     Type     `json:"-"        yaml:"condition"`
 	Severity Severity `json:"severity" yaml:"severity"`
 	Summary  string   `json:"summary"  yaml:"summary"` // a lowercase phrase
 	Remedy   string   `json:"remedy"   yaml:"remedy"`  // whole sentences, with commands in backquotes
-	Details  string   `json:"-" yaml:"details"`        // optional Markdown that only the runbook shows
 	// State is the state that is shown while this is the most important condition. It is empty if the code does not
 	// change the state.
 	State State `json:"state,omitempty" yaml:"state"`
@@ -52,10 +51,8 @@ type Entry struct {
 	Failover Readiness `json:"failover,omitempty" yaml:"-"`
 	// OnPromote replaces the effect on a promote that follows from the other fields. It is usually empty.
 	OnPromote PromoteEffect `json:"-" yaml:"-"`
-	// Ignorable is true for an item of the inventory, which route.readiness.ignore may name.
+	// Ignorable is true for an item of the inventory, which route.readiness.ignore covers if it names Type.
 	Ignorable bool `json:"ignorable,omitempty" yaml:"ignorable"`
-	// OfTopics is true for an ignorable code whose subjects are topics or partitions.
-	OfTopics bool `json:"-" yaml:"of_topics"`
 	// Explains lists the codes that are only consequences while this condition holds for the whole route. An entry
 	// that lists its own code hides the conditions with that code that have a narrower scope.
 	Explains []Code `json:"explains,omitempty" yaml:"explains"`
@@ -64,7 +61,7 @@ type Entry struct {
 	// In words the same risk for a procedure in which Summary or Remedy would mislead. For example, the remedy for an
 	// unreachable source is a failover, but not if the operator has asked for a failback.
 	In map[Procedure]Text `json:"-" yaml:"in"`
-	// Cases has the remedies that depend on the request. The runbook omits them.
+	// Cases has the remedies that depend on the request.
 	Cases map[Case]string `json:"-" yaml:"cases"`
 
 	rank     int  // the position in the catalogue; a lower rank is more important
@@ -108,6 +105,7 @@ const (
 	CaseMirroredBack       Case = "mirrored_back"        // the selected topics are mirrored back to the source
 	CasePartlyMoved        Case = "partly_moved"         // some selected topics are still on the source
 	CasePartlyMirroredBack Case = "partly_mirrored_back" // some are on the source, and some are mirrored back
+	CaseLaterWave          Case = "later_wave"           // earlier cutovers have promoted other topics
 	CaseRebuilding         Case = "rebuilding"           // a rebuild of the topics has ended early
 	CaseSourceMissing      Case = "source_missing"       // the topics do not exist on the source
 	CaseSyncing            Case = "syncing"              // a later round of group sync removes the risk
@@ -130,11 +128,28 @@ type Text struct {
 	Remedy  string `yaml:"remedy"`
 }
 
-// General returns the text for a reader who has no particular cutover in mind.
+// General returns the text for a reader who has no particular route in mind.
 func (t Text) General() Text {
-	names := strings.NewReplacer("{source}", "the source", "{target}", "the target", "{name}", "NAME",
-		"{standby}", "the standby", "{active}", "the active cluster")
-	return Text{Summary: names.Replace(t.Summary), Remedy: names.Replace(t.Remedy)}
+	return t.replace("{source}", "the source").replace("{target}", "the target").replace("{name}", "NAME").
+		replace("{standby}", "the standby").replace("{active}", "the active cluster")
+}
+
+// For returns the text with the names of the clusters. A cluster without a name keeps the word for its role.
+func (t Text) For(source, target string) Text {
+	if source != "" {
+		t = t.replace("{source}", "cluster "+source)
+	}
+	if target != "" {
+		t = t.replace("{target}", "cluster "+target)
+	}
+	return t.General()
+}
+
+func (t Text) replace(placeholder, value string) Text {
+	return Text{
+		Summary: strings.ReplaceAll(t.Summary, placeholder, value),
+		Remedy:  strings.ReplaceAll(t.Remedy, placeholder, value),
+	}
 }
 
 // Text returns Summary and Remedy with their placeholders.

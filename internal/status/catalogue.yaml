@@ -1,7 +1,9 @@
-# The catalogue of condition codes. Entry in catalogue.go explains the fields. The order is that of importance: a cause comes
+# The catalogue of reasons. Entry in catalogue.go explains the fields. The order is that of importance: a cause comes
 # before its consequences, and the first warning or error of a route is its headline.
 #
-# Each code stands for one risk. A cutover replaces {source} and {target} with the names of the clusters, and {name} with
+# Each reason belongs to a condition of conditions.yaml. A remedy gives the main path in about 45 words or fewer.
+#
+# The status and the cutovers replace {source} and {target} with the names of the clusters. A cutover replaces {name} with
 # the route or the connector that a finding is about. It also completes `--topics TOPIC`, and adds the `--topics` of the
 # request to the commands that would otherwise apply to the whole route.
 #
@@ -25,11 +27,9 @@
   remedy: >-
     Correct the error, which concerns the configuration of this process. The process retries every 10 seconds. Remove a
     route that is no longer needed with `causeway routes remove NAME`, or from the configuration file.
-  details: >-
-    Typical causes are a cluster that is missing from `clusters`, and unreadable credentials or state.
   state: failed
   records: true
-  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
+  explains: [source_unknown, target_unknown, topics_unknown, inventory_unknown, schemas_not_compared,
     nothing_mirrored, clusters_not_compared]
 - code: route_not_allowed
   condition: misconfigured
@@ -38,18 +38,16 @@
   remedy: >-
     If you want the route, add its clusters and topics to `runtime_routes.allow` in the file of every process, and send
     SIGHUP. Otherwise remove it with `causeway routes remove NAME`; until then, a process whose file allows it continues to copy.
-  details: >-
-    If the audit log does not show who added the route, find out who else can write to the state.
   state: failed
   records: true
-  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
+  explains: [source_unknown, target_unknown, topics_unknown, inventory_unknown, schemas_not_compared,
     nothing_mirrored, clusters_not_compared]
 - code: draining
   condition: status_unknown
   severity: warning
   summary: a process is shutting down
   remedy: >-
-    None. The other processes take over the partitions.
+    Wait. The other processes take over the partitions.
   state: draining
   records: true
 
@@ -57,23 +55,17 @@
 - code: target_unreachable
   condition: target_unreachable
   severity: error
-  summary: target unreachable
+  summary: "{target} is unreachable"
   remedy: >-
-    Restore the target cluster or the connection to it, or correct its address and credentials; `causeway check` tests
-    them. Mirroring resumes by itself. No record is lost while the source retains it. If the target was replaced by a
-    cluster with another ID, run `causeway topics rebuild '.*' --route ROUTE`, or `causeway failback --rebuild --route ROUTE`
-    if the route mirrors back.
-  details: >-
-    By default, `causeway run` keeps its state topic on the target, so the route also has no leader. Do not restart the
-    processes or change the state topic. For a long outage, see [Spill](../guides/spill.md).
+    Restore {target} or the connection to it; `causeway check` tests it. Mirroring resumes by itself. If it was replaced
+    by a cluster with another ID, run `causeway topics rebuild '.*' --route ROUTE`, or `causeway failback --rebuild
+    --route ROUTE` if the route mirrors back.
   state: degraded
   records: true
   explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
-    partition_not_started, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
+    partition_not_started, discovery_failed, routes_unknown, topics_unknown, inventory_unknown,
     schemas_not_compared, nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared]
   in:
-    cutover:
-      summary: "{target} is unreachable"
     retire:
       remedy: >-
         The clients use {target}, and a retirement would give up {source}, which has the only other copy. If {target} is
@@ -81,16 +73,10 @@
 - code: source_unreachable
   condition: source_unreachable
   severity: error
-  summary: source unreachable
+  summary: "{source} is unreachable"
   remedy: >-
-    Restore the source cluster or the connection to it, or correct its address and credentials. Mirroring resumes by
-    itself. If the source is lost, or was replaced by a cluster with another ID, run `causeway failover --to TARGET
-    --dry-run` and
-    then `causeway failover --to TARGET --route ROUTE`.
-  details: >-
-    The recovery point shows how much a [failover](../guides/disaster-recovery.md#fail-over) could lose. If the summary
-    names processes, only those cannot reach the source. Repair their connection, or stop them. If the message says that
-    a [proxy](../guides/security.md#proxies) has failed, the source and its applications are probably still running.
+    Restore {source} or the connection to it. Mirroring resumes by itself. If the cluster is lost or was replaced, run
+    `causeway failover --to TARGET --dry-run` and then `causeway failover --to TARGET --route ROUTE`.
   state: degraded
   records: true
   explains: [source_broker_unreachable, source_partition_offline, source_failing, discovery_failed, nothing_mirrored,
@@ -99,8 +85,6 @@
     rebuild:
       remedy: >-
         A rebuild copies the topics from {source}, so repeat the command when that cluster is reachable.
-    cutover:
-      summary: "{source} is unreachable"
     failback:
       remedy: >-
         A failback writes to {source}, so wait until it is back. If it is lost for good, run
@@ -115,12 +99,9 @@
   remedy: >-
     Repair the cluster that holds the state topic, the state directory or ZooKeeper, as the message says. Checkpoints
     cannot be stored and partitions cannot move until then.
-  details: >-
-    The [state topic](../guides/backup.md#repair-the-state-topic) is on the route's target, or on
-    `coordination.kafka.cluster`.
   state: degraded
   records: true
-  explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
+  explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, inventory_unknown,
     schemas_not_compared, nothing_mirrored, clusters_not_compared]
 - code: state_write_rejected
   condition: state_unavailable
@@ -133,15 +114,13 @@
 - code: source_partition_offline
   condition: cluster_degraded
   severity: error
-  summary: source partitions have no leader
+  summary: partitions have no leader on {source}
   remedy: >-
-    Repair the source cluster. If it cannot be repaired, run
-    `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
+    Repair {source}. If it cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route
+    ROUTE`.
   state: degraded
   records: true
   in:
-    cutover:
-      summary: partitions have no leader on {source}
     failback:
       remedy: >-
         Repair {source}.
@@ -151,13 +130,9 @@
 - code: target_partition_offline
   condition: cluster_degraded
   severity: error
-  summary: target partitions have no leader
+  summary: partitions have no leader on {target}
   remedy: >-
-    Repair the target cluster. Mirroring resumes by itself.
-  details: >-
-    Only a failover can accept this code. The topic is then promoted, which cannot be canceled. The failover still waits
-    for the partition before it blocks late writes of the workers, records the cutover offsets and grants the write ACLs.
-    The clients of gateways do not wait, because they move with all topics at once.
+    Repair {target}. Mirroring resumes by itself.
   state: degraded
   in:
     cutover:
@@ -172,15 +147,15 @@
 - code: source_broker_unreachable
   condition: cluster_degraded
   severity: error
-  summary: a source broker is unreachable
+  summary: a broker of {source} is unreachable
   remedy: >-
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
-    If the source cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
+    If {source} cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
 - code: target_broker_unreachable
   condition: cluster_degraded
   severity: error
-  summary: a target broker is unreachable or does not respond
+  summary: a broker of {target} is unreachable or does not respond
   remedy: >-
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
     Mirroring resumes by itself.
@@ -192,9 +167,6 @@
   remedy: >-
     Repair ZooKeeper or the connection to it. The worker copies nothing until it has confirmed that it still owns its
     partitions.
-  details: >-
-    If all workers are suspended, check the quorum and the disks of ZooKeeper. If one worker is suspended, check the
-    network of its host. Do not restart the workers; they resume by themselves.
   state: suspended
   records: true
   explains: [partition_not_started]
@@ -210,12 +182,9 @@
   summary: no process leads the route
   remedy: >-
     An election takes a few seconds. If this lasts, check that a controller is running, and read its log.
-  details: >-
-    Until then, partitions do not move and changes fail. With `causeway run`, check the group coordinator and the
-    [ACLs](../guides/run.md#prerequisites) on the state topic's cluster. With the ZooKeeper backend, check ZooKeeper.
   state: starting
   records: true
-  explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
+  explains: [topics_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
     clusters_not_compared]
 - code: no_worker
   condition: process_missing
@@ -224,9 +193,6 @@
   remedy: >-
     Start a worker, or enable a drained one with `causeway workers enable ID`. `causeway workers list` shows the
     workers.
-  details: >-
-    Separate workers must have the same `coordination.zookeeper` and `coordination.cluster` as the controllers. The
-    `/readyz` of a running worker shows what it is waiting for.
   state: unassigned
   records: true
 - code: worker_unresponsive
@@ -246,13 +212,9 @@
   severity: error
   summary: producers have written to the old source since the cutover
   remedy: >-
-    These records are not mirrored. If the applications have moved, move these producers too, save their records with
-    `causeway gaps export FILE --route ROUTE`, and run `causeway gaps accept --route ROUTE`; `causeway failback --route ROUTE`
-    then keeps the records of the new cluster. If the applications have stayed, as in a drill, and the topics are not failed
-    back, run `causeway cutovers undo --topics TOPIC --route ROUTE`, which keeps the records of the old source.
-  details: >-
-    Revoke the producers' Write ACL on the old source. In the status, the undo names all topics of the cutover, also
-    those without new records. After a failback or an undo, the condition applies to the standby.
+    If the applications have moved, move these producers too, run `causeway gaps export FILE --route ROUTE`, and then
+    `causeway gaps accept --route ROUTE`. If they have stayed, as in a drill, and the topics are not failed back, run
+    `causeway cutovers undo --topics TOPIC --route ROUTE`.
   state: promoted
   records: true
 - code: failed_over
@@ -260,19 +222,22 @@
   severity: warning
   summary: failed over, not replicated
   remedy: >-
-    The target now has the only copy of new records. To copy them to the old source, run
-    `causeway failback --route ROUTE` while that cluster is reachable. If the clients have not moved, run
-    `causeway cutovers undo --route ROUTE`, which keeps the records of the source. If the move is final, run `causeway cutovers retire --route ROUTE`.
+    To copy the new records to {source}, run `causeway failback --route ROUTE` when it is reachable. If the clients have
+    not moved, run `causeway cutovers undo --route ROUTE`. If the move is final, run `causeway cutovers retire --route
+    ROUTE`.
   state: promoted
   explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
+  cases:
+    later_wave: >-
+      To copy the new records to {source}, run `causeway failback --route ROUTE` when it is reachable. If the clients of
+      the latest failover have not moved, run `causeway cutovers undo --topics TOPIC --route ROUTE`. If the move is
+      final, run `causeway cutovers retire --route ROUTE`.
 - code: stranded_records
   condition: stranded_records
   severity: warning
-  summary: the source has records that are never mirrored
+  summary: "{source} has records that are never mirrored"
   remedy: >-
     Save them with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`.
-  details: >-
-    `causeway gaps list` shows their offsets.
   records: true
   in:
     cutover:
@@ -292,25 +257,19 @@
         Save them first with `causeway topics rebuild TOPIC --export-stranded FILE --route ROUTE`.
   cases:
     deleted: >-
-      The rebuild deletes them. Save them first with
-      `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such records
-      appear after an export, stop the producers on {standby}, and export to a new file. If the applications have stayed
-      on {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE` instead, which keeps the records of {source}.
+      The rebuild deletes them. Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE
+      --route ROUTE`. If the applications have stayed on {source}, run `causeway cutovers undo --topics TOPIC --route
+      ROUTE` instead, which keeps the records of {source}.
     exported: The command saves them to {file} first.
 - code: known_gaps
   condition: known_gaps
   severity: info
   summary: one cluster has or had records that the other lacks
   remedy: >-
-    Run `causeway gaps accept --route ROUTE`. Before that, `causeway gaps list` shows the records, and
-    `causeway gaps export FILE --route ROUTE` can save those that still exist. Accepted `surplus` records, such as those
-    of a deleted topic, stay on the standby, and clients that move there can read them. To delete them instead, run
-    `causeway topics rebuild TOPIC --export-stranded FILE --route ROUTE`. If other routes or producers write to the
-    target topic on purpose, accept the gaps, and declare the topic `shared` in `route.topics`.
-  details: >-
-    Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
+    Save the records that still exist with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept
+    --route ROUTE`. Accepted `surplus` records stay on {target}. To delete them instead, run `causeway topics rebuild
+    TOPIC --export-stranded FILE --route ROUTE`.
   ignorable: true
-  of_topics: true
   cases:
     exported: The command saves them to {file} first.
 - code: partition_counts_differ
@@ -318,15 +277,9 @@
   severity: info
   summary: the partition counts differ, so keys change their partition when the producers move
   remedy: >-
-    If the records have no keys, add `partition_counts_differ:TOPIC` to `route.readiness.ignore`. Otherwise delete the
-    topic on {target}, create it with the partition count of {source}, and run `causeway topics rebuild TOPIC --route
-    ROUTE`.
-  details: >-
-    A producer computes the partition from the key and the partition count. Consumers could read a new value before an old
-    one, and a tombstone would not remove the old value. Adding partitions to the source topic also ends the condition,
-    but moves the keys at once.
+    If the records have no keys, add `config_differs:TOPIC` to `route.readiness.ignore`. Otherwise delete the topic on
+    {target}, create it with the partition count of {source}, and run `causeway topics rebuild TOPIC --route ROUTE`.
   ignorable: true
-  of_topics: true
   in:
     failover:
       remedy: >-
@@ -338,9 +291,9 @@
   summary: "{target} has deleted records that {source} still has, and it is unknown whether they had expired"
   remedy: >-
     Correct the reported error. The comparison needs `DescribeConfigs` on the topics, and `Describe` on {target} for a
-    topic with `retention.bytes`. If {target} cannot allow that, add `log_starts_not_compared` to `route.readiness.ignore`.
+    topic with `retention.bytes`. If {target} cannot allow that, add `inventory_incomplete:PATTERN` to
+    `route.readiness.ignore`.
   ignorable: true
-  of_topics: true
 - code: keys_differ
   condition: keys_differ
   severity: info
@@ -348,11 +301,7 @@
   remedy: >-
     Copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`, or write those keys again on {source}. If a
     policy in `route.on` has skipped their records, remove the cause first, or the mirror skips them again.
-  details: >-
-    Typically the mirror has missed tombstones, so deleted keys would return after a cutover. `causeway verify` names one
-    of the keys. A later comparison notices the keys that were written or deleted again on the source.
   ignorable: true
-  of_topics: true
   in:
     failover:
       remedy: >-
@@ -363,12 +312,9 @@
   summary: keys of a compacted topic may differ, and have not been compared yet
   remedy: >-
     Wait for the comparison, whose progress `causeway status` shows. If it cannot finish, correct the reported error, or
-    copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`. Both need `Read` on {target}. Without it, add
-    `keys_not_compared` to `route.readiness.ignore`.
-  details: >-
-    The leader reads the partition on both clusters, within a rate limit, as soon as the mirror has caught up.
+    copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`. Both need `Read` on {target}. Without it,
+    add `keys_differ:PATTERN` to `route.readiness.ignore`.
   ignorable: true
-  of_topics: true
   in:
     failover:
       remedy: >-
@@ -376,9 +322,9 @@
 - code: stranded_unknown
   condition: stranded_records
   severity: info
-  summary: the old source cannot be read, so it may have records that the target lacks
+  summary: "{source} cannot be read, so it may have records that {target} lacks"
   remedy: >-
-    When the old source is reachable, save these records with `causeway gaps export FILE --route ROUTE`.
+    When {source} is reachable, save these records with `causeway gaps export FILE --route ROUTE`.
   records: true
 - code: rebuild_interrupted
   condition: topic_not_mirrored
@@ -386,9 +332,6 @@
   summary: a rebuild has ended early, so topics are not mirrored
   remedy: >-
     Run `causeway topics rebuild TOPIC --route ROUTE` again.
-  details: >-
-    `causeway cutovers describe ID` shows why it has ended. If it has not deleted the old copy,
-    `causeway topics add TOPIC` continues that copy instead. `causeway topics remove TOPIC` removes the topic.
   records: true
 - code: rebuild_incomplete
   condition: lagging
@@ -410,34 +353,24 @@
   summary: halted, because an ACL is missing
   remedy: >-
     Grant the ACL that the message names. `causeway check` lists all missing ACLs.
-  details: >-
-    See the [list of ACLs](acls.md). If the target cannot grant Read or has no idempotent producers, see
-    [Restricted targets](../guides/restricted-targets.md).
   state: halted
   records: true
   errors: [TOPIC_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED]
 - code: record_too_large
   condition: partition_halted
   severity: error
-  summary: halted, because a record is too large for the target
+  summary: halted, because a record is too large for {target}
   remedy: >-
     Raise the limit that the message names, or set `route.on.oversized`.
-  details: >-
-    The limit is usually `max.message.bytes` of the target topic. With `REQUEST_TOO_LARGE`, it is
-    `socket.request.max.bytes` of the target brokers, and no policy applies; see [Request size
-    limits](../guides/troubleshooting.md#request-size-limits).
   state: halted
   records: true
   errors: [MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, REQUEST_TOO_LARGE]
 - code: record_rejected
   condition: partition_halted
   severity: error
-  summary: halted, because the target rejects a record
+  summary: halted, because {target} rejects a record
   remedy: >-
     Change the target topic config that the message names, or choose a policy in `route.on`.
-  details: >-
-    The target rejects a timestamp outside its `message.timestamp.…` limits, and a record without a key in a compacted
-    topic. The [policy](../concepts/failure-policies.md#policies) is `route.on.refused`.
   state: halted
   records: true
   errors: [INVALID_TIMESTAMP, INVALID_RECORD]
@@ -454,7 +387,7 @@
 - code: source_truncated
   condition: records_lost
   severity: error
-  summary: halted, because the source deleted records before they were copied
+  summary: halted, because {source} deleted records before they were copied
   remedy: >-
     The records are lost. Continue with the command in the message.
   state: halted
@@ -463,12 +396,10 @@
 - code: source_diverged
   condition: records_lost
   severity: error
-  summary: halted, because the source log has diverged
+  summary: halted, because {source} has lost records that were already copied
   remedy: >-
-    The source lost records that were already copied. Choose the offset at which to continue with
-    `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE`.
-  details: >-
-    First compare the clusters with `causeway verify`.
+    To keep the lost records on {target}, continue with the reset command in the message. To save them and make the
+    clusters equal, run `causeway topics rebuild TOPIC --export-stranded FILE --route ROUTE` instead.
   state: halted
   records: true
   errors: [DIVERGING_EPOCH]
@@ -485,15 +416,10 @@
 - code: target_lost_records
   condition: records_lost
   severity: error
-  summary: halted, because the target has lost records
+  summary: halted, because {target} has lost records
   remedy: >-
     Copy the records again with `causeway partitions reset --topic TOPIC --to target --route ROUTE`. If that is rejected,
     run `causeway topics rebuild TOPIC --route ROUTE`.
-  details: >-
-    First find out what happened. The target topic was recreated, there was an unclean leader election, or the bootstrap
-    address now points to another cluster. In the last case, correct the address instead. Read [Copying lost records
-    again](../concepts/failure-policies.md#copying-lost-records-again) before the reset. To continue without the lost records, reset each
-    partition to its committed offset.
   state: halted
   records: true
   errors: [TARGET_LOST, TARGET_CHANGED]
@@ -503,38 +429,17 @@
   summary: halted, because another producer writes to the target partition
   remedy: >-
     Stop the other producer, or allow it in `route.on`.
-  details: >-
-    The mirrored records are complete and in order, but consumers also see the other records. Identify the producer from
-    the target's audit log or ACLs, and revoke its Write ACL.
   state: halted
   records: true
   errors: [FOREIGN_WRITER]
-- code: target_topic_unusable
-  condition: partition_halted
-  severity: error
-  summary: halted, because the target topic is missing or unsuitable
-  remedy: >-
-    Create or change the target topic as the message says.
-  details: >-
-    If the target topic has fewer partitions than the source, add partitions, let the mirror add them (`--create-topics`
-    and the Alter ACL), or set `route.topics.partition_mismatch: modulo`.
-  state: halted
-  records: true
-  errors: [UNSUPPORTED_FOR_MESSAGE_FORMAT, UNSUPPORTED_COMPRESSION_TYPE, INVALID_TOPIC_EXCEPTION]
 - code: checkpoint_missing
   condition: partition_halted
   severity: error
   summary: halted, because the checkpoint is missing
   remedy: >-
-    If another deployment copies the topic, stop this one or exclude the topic, because two deployments store records
-    twice. Otherwise restore the state, or continue after the last record of the target with `causeway partitions reset
-    --topic TOPIC --to target --route ROUTE`.
-  details: >-
-    If all partitions are affected, the process may have started with an empty state directory, or with another
-    `coordination.name` or `offsets.group`. To add a process to a deployment, give it the same name. If the state is lost
-    and no other deployment runs, `--start target` resumes all topics. See [Recover from lost
-    checkpoints](../guides/backup.md#recover-from-lost-checkpoints). To
-    [replace MirrorMaker 1](../guides/migrate-from-mirrormaker1.md), use `--start group:NAME`.
+    Check that the process has the same `--state` and `--name` as before, and that no other deployment copies the topic.
+    If the state is lost, restore a backup. Without one, run `causeway partitions reset --topic TOPIC --to target
+    --route ROUTE`.
   state: halted
   records: true
 - code: checkpoint_unusable
@@ -552,10 +457,9 @@
   severity: error
   summary: halted, because the source and target addresses lead to the same cluster
   remedy: >-
-    Both addresses lead to one cluster, so the topic would be mirrored onto itself. Correct the bootstrap servers of the
-    target or the source, and restart the process. To mirror within one cluster, rename the topics with `route.topics.rules`.
-  details: >-
-    A cluster that was started from a copy of the source's disks counts as the source.
+    Both addresses lead to one cluster, so the topic would be mirrored onto itself. Correct the bootstrap servers of
+    {target} or {source}, and restart the process. To mirror within one cluster, rename the topics with
+    `route.topics.rules`.
   state: halted
   records: true
 - code: replication_loop
@@ -564,10 +468,6 @@
   summary: halted, because the topic would be mirrored in a loop
   remedy: >-
     Exclude the topic from one of the routes, or give its copy another name.
-  details: >-
-    A removed route still counts for three days. To start sooner, delete its consumer group `__causeway.<route>` on the
-    halted route's source. If clusters share a cluster ID, a chain can look like a loop
-    before Kafka 2.8, or if its first and last cluster advertise the same address. The message then names that cause.
   state: halted
   records: true
 - code: route_conflict
@@ -590,9 +490,6 @@
   remedy: >-
     If you want the topic, change the key that the message names in the file of every process, and send SIGHUP.
     Otherwise remove it with `causeway topics remove TOPIC --route ROUTE`.
-  details: >-
-    The stored assignment has a topic that the file of its worker does not allow. Either the files differ or have
-    changed, or another client has written to the state.
   state: halted
   records: true
   in:
@@ -603,11 +500,12 @@
 - code: configuration_invalid
   condition: partition_halted
   severity: error
-  summary: halted, because the configuration does not fit the topic
+  summary: halted, because the configuration or the topic's copy is unsuitable
   remedy: >-
-    Correct the setting that the message names.
+    Correct the setting, or create or change the topic, as the message says.
   state: halted
   records: true
+  errors: [UNSUPPORTED_FOR_MESSAGE_FORMAT, UNSUPPORTED_COMPRESSION_TYPE, INVALID_TOPIC_EXCEPTION]
 - code: partition_halted
   condition: partition_halted
   severity: error
@@ -643,8 +541,6 @@
   summary: the route waits for a restore
   remedy: >-
     Run `causeway restore FILE`. To start without a backup, restart the processes without `--await-restore`.
-  details: >-
-    See [Back up and restore](../guides/backup.md#restore-a-backup).
   state: degraded
   records: true
   explains: [topics_unknown, nothing_mirrored]
@@ -653,7 +549,7 @@
   severity: error
   summary: a configured topic is not mirrored
   remedy: >-
-    Correct the cause that the message names. If the source does not list the topic, correct its name, create it, or grant
+    Correct the cause that the message names. If {source} does not list the topic, correct its name, create it, or grant
     Describe on it to the principal of the mirror.
   records: true
   explains: [nothing_mirrored]
@@ -661,7 +557,7 @@
     failback:
       summary: "{target} lacks topics, so they are not copied"
       remedy: >-
-        None. The records on {source} are kept.
+        Do nothing, unless applications need the topics. Their records on {source} are kept.
 - code: discovery_failed
   condition: cluster_degraded
   severity: warning
@@ -674,22 +570,18 @@
 - code: target_may_lack_records
   condition: records_lost
   severity: error
-  summary: the target appears to have lost records
+  summary: "{target} appears to have lost records"
   remedy: >-
-    The worker is checking the target, and halts the partition if the loss is confirmed.
+    The worker is checking {target}, and halts the partition if the loss is confirmed.
   state: degraded
   records: true
 - code: target_deleted_records
   condition: records_lost
   severity: error
-  summary: the target has deleted records that the source retains
+  summary: "{target} has deleted records that {source} retains"
   remedy: >-
     Copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`, or accept the loss with `causeway gaps accept
     --topics TOPIC --route ROUTE`. After a cutover, save the records first with `causeway gaps export FILE --route ROUTE`.
-  details: >-
-    The cause is a DeleteRecords request, or a retention on the target that is or was shorter than the source's. Declare an
-    intended retention in `route.topics.rules`. Mirroring continues, and `causeway gaps list` shows the offsets.
-    The condition also ends when the records expire on the source.
   records: true
   in:
     failover:
@@ -698,21 +590,17 @@
 - code: source_failing
   condition: cluster_degraded
   severity: warning
-  summary: requests to the source fail
+  summary: requests to {source} fail
   remedy: >-
-    Repair the source cluster as the error in the message suggests. Mirroring resumes by itself.
+    Repair {source} as the error in the message suggests. Mirroring resumes by itself.
   state: degraded
   records: true
 - code: target_failing
   condition: cluster_degraded
   severity: warning
-  summary: requests to the target fail
+  summary: requests to {target} fail
   remedy: >-
-    Repair the target cluster as the error in the message suggests. Mirroring resumes by itself.
-  details: >-
-    `NOT_ENOUGH_REPLICAS` means that followers on the target are lagging or down. `NOT_LEADER_OR_FOLLOWER` means that
-    partition leaders keep changing. `REQUEST_TIMED_OUT` points to the network or the brokers' disks. Rejected batches
-    are retried in order.
+    Repair {target} as the error in the message suggests. Mirroring resumes by itself.
   state: degraded
   records: true
 - code: transaction_stalled
@@ -722,22 +610,15 @@
   remedy: >-
     Let its producer commit or abort. End a hanging transaction with `kafka-transactions.sh abort` (KIP-664). If long
     transactions are normal, raise `route.transaction_stall_timeout`.
-  details: >-
-    The broker holds back all later records of the partition, and they do not count as lag. Find the producer with
-    `kafka-transactions.sh describe-producers`. A transaction that is older than its `transaction.timeout.ms` is
-    hanging; `kafka-transactions.sh find-hanging` lists those.
   state: degraded
   records: true
 - code: target_transaction_open
   condition: open_transaction
   severity: warning
-  summary: an open transaction on the target hides mirrored records
+  summary: an open transaction on {target} hides mirrored records
   remedy: >-
     Let its producer commit or abort it, or end a hanging transaction with the command in the message (KIP-664). Then
     compare the clusters with `causeway verify`.
-  details: >-
-    Consumers with `isolation.level=read_committed` would stop at the transaction after a cutover. Mirroring continues.
-    A transaction hangs if the target has lost its marker, for example in an unclean leader election.
   records: true
 - code: config_conflict
   condition: misconfigured
@@ -745,9 +626,6 @@
   summary: a config of the target topic puts records at risk
   remedy: >-
     Change the config that the message names. `causeway sync plan` lists all differences.
-  details: >-
-    See [Topic configs](../guides/topic-configs.md#existing-topics). A topic with
-    [another writer](../guides/topic-configs.md#shared-topics) does not start until you have run the command in the message.
   state: degraded
   records: true
 - code: source_topic_deleted
@@ -755,7 +633,7 @@
   severity: info
   summary: the source topic was deleted
   remedy: >-
-    None. The copy stays, and the topic leaves the route when its fetched records are copied. If topic discovery is off, or
+    The copy stays, and the topic leaves the route when its fetched records are copied. If topic discovery is off, or
     `route.on.deleted` is `halt`, run `causeway topics remove TOPIC --route ROUTE`.
   state: stopped
   records: true
@@ -764,7 +642,7 @@
   severity: warning
   summary: paused by an operator
   remedy: >-
-    Run `causeway routes resume ROUTE`. Records that the source deletes during the pause are never copied.
+    Run `causeway routes resume ROUTE`. Records that {source} deletes during the pause are never copied.
   state: paused
   records: true
   explains: [partition_paused]
@@ -788,8 +666,6 @@
   summary: the processes have different configurations
   remedy: >-
     Give all processes the same file, and reload or restart them.
-  details: >-
-    This is normal during a [rolling change](../guides/operations.md#change-the-configuration).
 - code: patterns_differ
   condition: misconfigured
   severity: warning
@@ -808,10 +684,7 @@
   severity: warning
   summary: the spill files cannot be used
   remedy: >-
-    Free disk space or repair the directory in `worker.spill`. The records stay on the source until then.
-  details: >-
-    Never delete files in `worker.spill.dir`, because the source may no longer have those records. Keep the files that
-    an event names until `causeway verify` confirms that the copy is complete.
+    Free disk space or repair the directory in `worker.spill`. The records stay on {source} until then.
 
 # Facts that are not known yet, or no longer.
 - code: route_starting
@@ -819,25 +692,25 @@
   severity: warning
   summary: the route is starting
   remedy: >-
-    None, unless this lasts. Then read the log of the process.
+    Wait. If this lasts, read the log of the process.
   state: starting
   records: true
-  explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
+  explains: [topics_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
     clusters_not_compared]
 - code: source_unknown
   condition: status_unknown
   severity: warning
-  summary: waiting for the source to respond
+  summary: waiting for {source} to respond
   remedy: >-
-    None, unless this lasts. Then run `causeway check`.
+    Wait. If this lasts, run `causeway check`.
   state: starting
   records: true
 - code: target_unknown
   condition: status_unknown
   severity: warning
-  summary: waiting for the target to respond
+  summary: waiting for {target} to respond
   remedy: >-
-    None, unless this lasts. Then run `causeway check`.
+    Wait. If this lasts, run `causeway check`.
   state: starting
   records: true
   explains: [clusters_not_compared]
@@ -846,17 +719,17 @@
   severity: warning
   summary: this status covers only this process, because no leader has responded
   remedy: >-
-    None, unless this lasts. The status is complete again when a leader responds.
+    Wait. The status is complete again when a leader responds.
   state: degraded
   records: true
-  explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
+  explains: [topics_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
     clusters_not_compared]
 - code: topics_unknown
   condition: status_unknown
   severity: warning
-  summary: the topics of the source have not been listed
+  summary: the topics of {source} have not been listed
   remedy: >-
-    None, unless this lasts. Then run `causeway check`.
+    Wait. If this lasts, run `causeway check`.
   state: starting
   records: true
   explains: [nothing_mirrored]
@@ -872,7 +745,7 @@
   severity: warning
   summary: the promoted topics have not been read
   remedy: >-
-    None, unless this lasts. Then repair the checkpoint store; the log of the leader has the error.
+    Wait. If this lasts, repair the checkpoint store; the log of the leader has the error.
   state: starting
   records: true
   explains: [clusters_not_compared]
@@ -894,25 +767,22 @@
   remedy: >-
     Select topics with `--topics` or `causeway topics add TOPIC --route ROUTE`. `causeway topics list --excluded` shows
     why a topic is skipped.
-  details: >-
-    A pattern must match the whole name of a topic.
   records: true
 - code: partition_unknown
   condition: status_unknown
   severity: warning
   summary: partitions have no recent report
   remedy: >-
-    None, unless this lasts. Then check the worker with `causeway workers list`.
+    Wait. If this lasts, check the worker with `causeway workers list`.
   state: degraded
   records: true
 - code: partition_padding
   condition: lagging
   severity: warning
-  summary: target partitions are being padded to reach the offsets of the source
+  summary: target partitions are being padded to reach the offsets of {source}
   remedy: >-
-    None. Copying starts when the target has reached the offset of the source. Until then, the target topic has
-    temporary records that only use up offsets (filler records), and may have temporary configs. If you stop mirroring the
-    topic earlier, delete the target topic.
+    Wait. Until copying starts, the topic on {target} has temporary records that only use up offsets (filler records),
+    and may have temporary configs. If you stop mirroring the topic earlier, delete it there.
   state: padding
   records: true
   in:
@@ -924,7 +794,7 @@
   severity: warning
   summary: partitions are stopping, to move or to restart
   remedy: >-
-    None. A move or a restart takes about a second.
+    Wait. A move or a restart takes about a second.
   state: draining
   records: true
 - code: partition_not_started
@@ -932,22 +802,16 @@
   severity: warning
   summary: partitions are starting
   remedy: >-
-    None, unless this lasts. Then correct the error that `causeway partitions list --filter starting` shows.
+    Wait. If this lasts, correct the error that `causeway partitions list --filter starting` shows.
   state: starting
   records: true
-- code: groups_unknown
-  condition: status_unknown
-  severity: warning
-  summary: group sync has no recent result
-  remedy: >-
-    None, unless this lasts. Then run `causeway groups list`, which shows the error.
-  state: starting
 - code: inventory_unknown
   condition: status_unknown
   severity: warning
-  summary: groups, configs and ACLs have not been compared recently
+  summary: groups, configs or ACLs have not been synced or compared recently
   remedy: >-
-    None, unless this lasts. Then search the log of the leader for `failed to read the inventory`.
+    Wait. If this lasts, run `causeway groups list`, and search the log of the leader for `failed to read the
+    inventory`.
   state: starting
 - code: unknown_code
   condition: misconfigured
@@ -965,8 +829,6 @@
   summary: consumer groups cannot be synced
   remedy: >-
     `causeway groups list` shows the reason for each group.
-  details: >-
-    See the [remedies](../guides/consumer-groups.md#states).
 - code: group_on_both_clusters
   condition: group_on_both_clusters
   severity: warning
@@ -974,9 +836,6 @@
   remedy: >-
     Stop the named consumers. A member that has crashed expires after its session timeout. If each site needs its own
     consumers, add `group_on_both_clusters:GROUP` to `route.readiness.ignore`.
-  details: >-
-    Typically, the consumers of a lost site have started again with that site.
-    See [Groups on both clusters](../guides/consumer-groups.md#groups-on-both-clusters).
   ignorable: true
   in:
     cutover:
@@ -989,10 +848,6 @@
   summary: topic configs or ACLs cannot be synced
   remedy: >-
     `causeway sync plan` shows the reason.
-  details: >-
-    Mirroring continues, but a permission that was revoked on the source may still exist on the target. For a `blocked`
-    change, grant the missing ACL, allow the value on the target, or make the change manually. If a config should
-    differ, add it to `route.topics.rules` or `route.sync.configs.exclude`.
   in:
     cutover:
       summary: the changes of topic configs and ACLs cannot be listed
@@ -1015,8 +870,6 @@
   summary: the process needs more memory than worker.memory, and spends CPU time on garbage collection
   remedy: >-
     Raise `worker.memory` and the memory limit of the container, or add processes.
-  details: >-
-    See [Sizing](../guides/sizing.md).
 - code: certificate_expiring
   condition: maintenance_needed
   severity: warning
@@ -1024,26 +877,21 @@
   remedy: >-
     Renew the certificate. The process reads the new file without a restart. The warning begins 14 days before the
     expiry, or in the last quarter of the validity period if that is later.
-  details: >-
-    See [Rotation](../guides/security.md#rotation).
 - code: state_on_source
   condition: failover_blocked
   severity: info
-  summary: the state topic is on the source, so a failover is impossible if the source is lost
+  summary: the state topic is on {source}, so a failover is impossible if {source} is lost
   remedy: >-
     Remove `coordination.kafka.cluster` from a copy of the file, or name a third cluster there. Stop all processes, run
-    `causeway state migrate --from FILE --to FILE`, and start them with the copy. If the target cannot hold a state topic,
-    add the code to `route.readiness.ignore`.
+    `causeway state migrate --from FILE --to FILE`, and start them with the copy. If that is impossible, add
+    `failover_blocked` to `route.readiness.ignore`.
   ignorable: true
 - code: clusters_not_compared
   condition: status_unknown
   severity: info
   summary: the logs of the clusters have not been compared recently
   remedy: >-
-    None, unless this lasts. Then `causeway failover --to TARGET --dry-run --route ROUTE` shows what cannot be read.
-  details: >-
-    A new topic is compared within seconds. A leader that was elected during an outage of the source cannot compare the
-    logs, but it can fail over. If a partition is named, the search for records of other producers is incomplete.
+    Wait. If this lasts, `causeway failover --to TARGET --dry-run --route ROUTE` shows what cannot be read.
 - code: failover_blocked
   condition: failover_blocked
   severity: info
@@ -1067,13 +915,9 @@
   severity: info
   summary: gateways do not report to the leader, so their clients cannot be moved
   remedy: >-
-    Start the gateway, or repair its disk or its connection to the API. Otherwise make sure that it is stopped, delete its
-    `--state`, and run `causeway gateways remove ID --route ROUTE`. If you continue without a gateway that still runs,
-    the new cluster lacks the records that the gateway forwards.
-  details: >-
-    A cutover that accepts this blocker removes the gateways that do not report. It also excludes each gateway that
-    does not pause its clients within 0.4 to 1.2 seconds, and names it. Such a gateway forwards writes to the old cluster
-    until it reaches the API. If you do not know the gateways, replace their token, and run `causeway gateways remove '*'`.
+    Start the gateway, or repair its disk or its connection to the API. Otherwise stop it, delete its `--state`, and run
+    `causeway gateways remove ID --route ROUTE`. The records that a running gateway forwards after a cutover stay on the
+    old cluster.
   in:
     cutover:
       summary: gateways do not respond to the leader, so their clients cannot be moved
@@ -1092,16 +936,12 @@
   remedy: >-
     Wait. `causeway cutovers list` shows the cutover, and `causeway cutovers cancel ID --route ROUTE` ends it unless the
     clients have begun to move.
-  details: >-
-    The clients resume only while a leader can write the state.
 - code: cutover_in_progress
   condition: cutover_in_progress
   severity: info
   summary: a cutover is running
   remedy: >-
     Wait for it, or end it with `causeway cutovers cancel ID --route ROUTE`.
-  details: >-
-    `causeway cutovers describe ID` shows what it waits for.
   in:
     cancel:
       summary: the cutover has made changes, so it cannot be canceled
@@ -1131,47 +971,37 @@
   remedy: >-
     Correct the error; the leader retries. Until IDs are reserved in a former standby registry, do not make it writable, and do
     not let producers use it. Consumers could otherwise decode records with a wrong schema.
-  details: >-
-    See [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually). If the registry has no IMPORT mode, remove
-    `schema_registry` from both clusters afterwards.
 - code: registry_lacks_schemas
   condition: sync_failed
   severity: warning
   summary: the active schema registry lacks the schemas of older records
   remedy: >-
-    Check the URL in the message. If the registry has lost its data, restore it, or move the clients back to the other cluster,
-    so that the sync copies the schemas again. If you import the schemas yourself, include the ID in the message. If no record
-    needs them, import a placeholder with that ID under a new subject.
-  details: >-
-    The leader reserves a new range of IDs in such a registry within seconds. A schema that was registered before that can have
-    the ID of an older schema. Deleting the subject `causeway-reserved-ids` permanently also causes this condition. See
-    [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually) for the import of a placeholder.
+    Check the URL in the message. If the registry has lost its data, restore it, or move the clients back so that the
+    sync copies the schemas again. If no record needs them, import a placeholder with the ID in the message.
 - code: schemas_never_synced
   condition: schema_differs
   severity: info
   summary: a schema registry has become the active one while it was empty, and before any schema sync
   remedy: >-
-    If older records need schemas, move the clients back to the other cluster, so that the sync copies them. If you import them
-    yourself, or no record needs them, add the code to `route.readiness.ignore`.
+    If older records need schemas, move the clients back to the other cluster, so that the sync copies them. If you
+    import them yourself, or no record needs them, add `schema_differs` to `route.readiness.ignore`.
   ignorable: true
 - code: registries_swapped
   condition: schemas_not_synced
   severity: info
   summary: the schema registry of {source} looks like the standby, and that of {target} looks like the active one
   remedy: >-
-    Check that `schema_registry.url` of each cluster names that cluster's registry. If another deployment syncs the schemas
-    from {target} to {source}, add the code to `route.readiness.ignore`.
+    Check that `schema_registry.url` of each cluster names that cluster's registry. If another deployment syncs the
+    schemas from {target} to {source}, add `schemas_not_synced` to `route.readiness.ignore`.
   ignorable: true
 - code: source_registry_in_import_mode
   condition: schema_differs
   severity: info
   summary: both schema registries are in IMPORT mode, so producers on {source} cannot register schemas
   remedy: >-
-    If {source} is itself a standby, add the code to `route.readiness.ignore`. If both URLs lead to one registry, remove
-    `schema_registry` from both clusters, and set the mode READWRITE. Otherwise reserve IDs in the registry of {source}, and
-    then make it writable.
-  details: >-
-    See [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually).
+    If {source} is itself a standby, add `schema_differs` to `route.readiness.ignore`. If both URLs lead to one
+    registry, remove `schema_registry` from both clusters, and set the mode READWRITE. Otherwise reserve IDs in the
+    registry of {source}, and then make it writable.
   ignorable: true
 - code: registry_not_in_import_mode
   condition: schemas_not_synced
@@ -1179,26 +1009,16 @@
   summary: the schema registry of {target} is not in IMPORT mode, so no schema is copied
   remedy: >-
     Check that its URL leads to another registry than that of {source}, and that no application registers schemas there.
-    Then send `PUT /mode?force=true` with `{"mode":"IMPORT"}` to it. If applications use both clusters, move all topics to
-    one of them. If the registry has no IMPORT mode, remove `schema_registry` from both clusters, and mirror the topic
-    `_schemas` instead.
-  details: >-
-    Causeway sets the mode itself only for an empty registry, and after a failback or an undo. Without `force=true`, Confluent
-    Schema Registry can delete soft-deleted versions permanently. It also needs `mode.mutability=true`. See
-    [Schema registries](../guides/schema-registry.md).
+    Then send `PUT /mode?force=true` with `{"mode":"IMPORT"}` to it. For a registry without that mode, see
+    docs/guides/schema-registry.md.
   ignorable: true
 - code: schema_conflict
   condition: schemas_not_synced
   severity: info
   summary: the schema registry of {target} has another schema under the same ID or version
   remedy: >-
-    Consumers on {target} can fail, or decode records with a wrong schema. First find out whether records use the schema that
-    {target} has. If none does, delete that version permanently; the sync then imports the right one. If records use it, and
-    only the version number conflicts, import it with its ID under another subject before you delete it. If records use both
-    schemas of one ID, give {target} a separate registry.
-  details: >-
-    A subject that was deleted permanently on the source and then registered again also causes this, because the sync copies
-    no hard delete.
+    Consumers on {target} can decode records with a wrong schema. If no record uses the schema that {target} has, delete
+    that version permanently; the sync then imports the right one. Otherwise see docs/guides/troubleshooting.md.
   ignorable: true
 - code: schema_import_changed
   condition: schemas_not_synced
@@ -1240,7 +1060,7 @@
   summary: "{source} has a schema registry, but {target} has none"
   remedy: >-
     Set `schema_registry` for both clusters (`--source-registry`, `--target-registry`). If the schemas are copied in
-    another way, add the code to `route.readiness.ignore`.
+    another way, add `schemas_not_synced` to `route.readiness.ignore`.
   ignorable: true
 - code: schema_not_selected
   condition: schema_differs
@@ -1249,27 +1069,23 @@
   remedy: >-
     Add the subjects that the mirrored topics use to `route.sync.schemas.include`, and the others to
     `route.sync.schemas.exclude`. Only the default context can be synced.
-  details: >-
-    These subjects are named after no topic, as with `RecordNameStrategy`, or they are in another context.
   ignorable: true
 - code: schema_relocated
   condition: schema_differs
   severity: info
   summary: schemas have their ID on {target}, but another version or subject
   remedy: >-
-    Consumers can read the records. If no application depends on the version numbers of these subjects, add the code to
-    `route.readiness.ignore`.
-  details: >-
-    Both registries have assigned the version number, usually because a failover has lost a schema. The sync keeps both
-    schemas.
+    Consumers can read the records. If no application depends on the version numbers of these subjects, add
+    `schema_differs` to `route.readiness.ignore`.
   ignorable: true
 - code: schema_differs
   condition: schema_differs
   severity: info
   summary: settings, metadata, rules or deletions of subjects differ on {target}
   remedy: >-
-    `causeway schemas list` shows the difference. Correct it on {target}, or add the subject to `route.readiness.ignore`.
-    Applications that need the rules of a schema, for example to encrypt fields, need a registry that keeps them.
+    `causeway schemas list` shows the difference. Correct it on {target}. If no application depends on it, add
+    `schema_differs:SUBJECT` to `route.readiness.ignore`. Applications that need the rules of a schema, for example to
+    encrypt fields, need a registry that keeps them.
   ignorable: true
 
 # Items of the inventory that a failover would not cover. They do not make a route unhealthy.
@@ -1284,7 +1100,7 @@
 - code: group_not_selected
   condition: group_not_selected
   severity: info
-  summary: consumer groups are not synced, and would have no offsets on the target
+  summary: consumer groups are not synced, and would have no offsets on {target}
   remedy: >-
     Select them with `route.sync.groups.include` (`--groups`), or add them to `route.readiness.ignore`.
   ignorable: true
@@ -1294,8 +1110,6 @@
   summary: the offsets of consumer groups cannot be translated, so the groups may skip records
   remedy: >-
     `causeway groups describe GROUP` shows the reason for each partition.
-  details: >-
-    See the [remedies](../guides/consumer-groups.md#states).
   ignorable: true
   in:
     cutover:
@@ -1305,16 +1119,11 @@
 - code: group_skips_records
   condition: group_skips_records
   severity: info
-  summary: consumer groups would skip records on the target
+  summary: consumer groups would skip records on {target}
   remedy: >-
-    `causeway groups describe GROUP` shows the cause. Replace an offset that another client has committed on the target
+    `causeway groups describe GROUP` shows the cause. Replace an offset that another client has committed on {target}
     with `causeway groups sync GROUP --force --topics TOPIC --route ROUTE`. Let the group read a known gap, or run
     `causeway gaps accept --route ROUTE`.
-  details: >-
-    If the group has moved to the target, promote its topics, or add it to `route.sync.groups.exclude` and add
-    `group_not_selected:GROUP` to `route.readiness.ignore`. With `copy_of_target`, select the group in both
-    routes, or [set the offsets yourself](../guides/two-way.md#offsets-that-are-not-synced) at a failover, and add the group to
-    `route.readiness.ignore`.
   ignorable: true
   cases:
     members: >-
@@ -1323,8 +1132,8 @@
     target_offset: >-
       Replace the offset on {target} with `causeway groups sync GROUP --force --topics TOPIC --route ROUTE`.
     used_on_target: >-
-      None, if the application has moved to {target}. If that was only a trial, stop its consumers, and run
-      `causeway groups sync GROUP --force --topics TOPIC --route ROUTE` before you start the application.
+      If the application's use of {target} was only a trial, stop its consumers, and run `causeway groups sync GROUP
+      --force --topics TOPIC --route ROUTE` before you start the application.
 - code: topic_on_both_clusters
   condition: topic_not_mirrored
   severity: info
@@ -1333,7 +1142,6 @@
     Find out which of the two topics no application uses. Save its records if they are needed, and delete it. The route then
     mirrors the other one. If both are in use, add the topic to `route.topics.exclude`.
   ignorable: true
-  of_topics: true
 - code: topic_not_mirrored
   condition: topic_not_mirrored
   severity: info
@@ -1342,11 +1150,10 @@
     Run `causeway topics add TOPIC --route ROUTE`, or add the topic to `route.topics.exclude`. The copy follows the records
     that the other cluster already has in the topic.
   ignorable: true
-  of_topics: true
 - code: internal_topics_renamed
   condition: dependency_not_mirrored
   severity: info
-  summary: the route renames the internal topics of Kafka Streams applications, which would start on the target without their state
+  summary: the route renames the internal topics of Kafka Streams applications, which would start on {target} without their state
   remedy: >-
     Give each of these topics its own name in `route.topics.rules`, or mirror the application with a route that renames
     nothing.
@@ -1358,43 +1165,38 @@
   remedy: >-
     Select these topics with `route.topics.include` (`--topics`), or add the group or the connector to `route.readiness.ignore`.
     If another route mirrors them, move them to this route, because a commit waits only for the topics of its own route.
-  details: >-
-    The application would continue on the target after records whose results are only on the source. See
-    [Move applications](../guides/applications.md).
   ignorable: true
 - code: share_group_not_synced
   condition: group_not_selected
   severity: info
-  summary: share groups would have no offsets on the target
+  summary: share groups would have no offsets on {target}
   remedy: >-
-    The state of a share group cannot be synced. Set `share.auto.offset.reset=earliest` for the group on the target, so
+    The state of a share group cannot be synced. Set `share.auto.offset.reset=earliest` for the group on {target}, so
     that it skips no record. Then add the group to `route.readiness.ignore`.
   ignorable: true
 - code: acl_not_on_target
   condition: acl_not_on_target
   severity: info
-  summary: the target lacks ACLs that applications have on the source
+  summary: "{target} lacks ACLs that applications have on {source}"
   remedy: >-
-    Create the ACLs on the target, or add them to `route.readiness.ignore`. `route.sync.acls.enabled` (`--sync-acls`)
-    copies the ACLs of topics, groups and transactional IDs. Of the ACLs on the cluster, it copies only `IdempotentWrite`.
-  details: >-
-    If the subject is a topic, the source has no ACL for it, and the target restricts it. Grant the applications their
-    ACLs on the target. Then add `acl_not_on_target:TOPIC` to `route.readiness.ignore`.
+    Create the ACLs on {target}, or add them to `route.readiness.ignore`. `route.sync.acls.enabled` (`--sync-acls`)
+    copies the ACLs of topics, groups and transactional IDs. Of the ACLs on the cluster, it copies only
+    `IdempotentWrite`.
   ignorable: true
 - code: access_denied_on_target
   condition: acl_not_on_target
   severity: info
-  summary: DENY ACLs on the target override access that the source allows
+  summary: DENY ACLs on {target} override access that {source} allows
   remedy: >-
-    Delete the DENY ACLs on the target, or add them to `route.readiness.ignore`. A failover does not delete them.
+    Delete the DENY ACLs on {target}, or add them to `route.readiness.ignore`. A failover does not delete them.
   ignorable: true
 - code: scram_user_missing
   condition: scram_user_missing
   severity: info
-  summary: the target lacks SCRAM credentials
+  summary: "{target} lacks SCRAM credentials"
   remedy: >-
-    Kafka does not reveal passwords, so create the credentials on the target with `kafka-configs.sh`, or add the users
-    to `route.readiness.ignore`.
+    Kafka does not reveal passwords, so create the credentials on {target} with `kafka-configs.sh`, or add the users to
+    `route.readiness.ignore`.
   ignorable: true
 - code: offsets_differ
   condition: offsets_differ
@@ -1403,12 +1205,7 @@
   remedy: >-
     Applications that store offsets outside Kafka must translate them with `causeway offsets translate --topic TOPIC
     --partition N --offset OFFSET`.
-  details: >-
-    A promote that moves the clients of gateways cannot accept this code, because running consumers could skip
-    records. Set `route.preserve_offsets`, and run `causeway topics rebuild TOPIC --route ROUTE`. Or stop the clients and the
-    gateways. A failover can accept the code; stop the consumers first.
   ignorable: true
-  of_topics: true
   in:
     cutover:
       summary: the offsets of records differ between {source} and {target}
@@ -1426,10 +1223,9 @@
         `causeway promote --reverse --to SOURCE --route ROUTE` instead.
   cases:
     switch: >-
-      Running consumers could skip records, so they cannot move. Make sure that the mirror runs with
-      `route.preserve_offsets: true` (`--preserve-offsets`), and run `causeway topics rebuild TOPIC --route ROUTE` and
-      `causeway wait --route ROUTE`. Or stop the clients and the gateways, and run
-      `causeway gateways remove ID --route ROUTE` if a gateway stays listed. Then repeat this command.
+      Running consumers could skip records. Set `route.preserve_offsets: true` (`--preserve-offsets`), and run `causeway
+      topics rebuild TOPIC --route ROUTE` and `causeway wait --route ROUTE`. Or stop the clients and the gateways, and
+      run `causeway gateways remove ID --route ROUTE` if a gateway stays listed.
     forced_switch: >-
       Running consumers can skip records, even group members. Stop them before the failover, and start them afterwards.
       Translate an offset that is stored outside Kafka with `causeway offsets translate --topic TOPIC --partition N
@@ -1453,17 +1249,12 @@
     duplicates and counts can be too high
   remedy: >-
     If the application writes other topics than the listed ones, add them to `route.sync.groups.outputs`.
-  details: >-
-    A commit is synced only after the listed topics are mirrored up to the time of the commit, so a failover loses no
-    result. It is not exactly-once, whatever the `processing.guarantee`. See [Move applications](../guides/applications.md).
   ignorable: true
 - code: streams_state_invalid
   condition: application_state
   severity: info
   summary: the local state of Kafka Streams applications may not match the changelog topics on the new cluster
   remedy: Delete the local state directory of every instance, at both sites, before you start the application.
-  details: >-
-    An instance that keeps its directory can skip updates, and logs no error.
 - code: connect_cluster
   condition: application_state
   severity: info
@@ -1471,31 +1262,24 @@
   remedy: >-
     The report of a failover lists these connectors as `connector_ahead`, with the offsets to rewind them to. A promote
     needs no rewind. After either cutover, change the connectors that are listed as `connector_uses_source`.
-  details: >-
-    See [Move applications](../guides/applications.md).
   ignorable: true
 - code: connector_uses_source
   condition: application_state
   severity: info
   summary: connectors have their own Kafka address, and may still use the old cluster after a promote or a failover
   remedy: >-
-    Stop each connector before its workers start on the new cluster. Change the listed config keys there, and then resume the
-    connector, as docs/guides/applications.md shows. If the keys are correct on both clusters, add
-    `connector_uses_source:CONNECTOR` to `route.readiness.ignore`.
-  details: >-
-    For example, Debezium would continue to write its schema history to the old cluster, and would fail when the address is
-    corrected later. An alias, a third cluster and the placeholder of a config provider cannot be distinguished from the source,
-    so they are listed too. Config values are never shown. See
-    [Move applications](../guides/applications.md#change-connectors-that-contain-the-sources-address).
+    Stop each connector before its workers start on the new cluster. Change the listed config keys there, and then
+    resume the connector, as docs/guides/applications.md shows. If the keys are correct on both clusters, add
+    `application_state:CONNECTOR` to `route.readiness.ignore`.
   ignorable: true
 - code: offset_metadata_dropped
   condition: application_state
   severity: info
-  summary: consumer groups store metadata with their offsets, and would start on the target without it
+  summary: consumer groups store metadata with their offsets, and would start on {target} without it
   remedy: >-
     Make sure that the applications work without it; they may process some records again. With `route.preserve_offsets`,
     a promote copies the metadata. A failover under load may not. franz-go stores only its member ID by default, so add
-    `offset_metadata_dropped:GROUP` to `route.readiness.ignore` for its groups.
+    `application_state:GROUP` to `route.readiness.ignore` for its groups.
   ignorable: true
 - code: group_repeats_records
   condition: group_repeats_records
@@ -1533,12 +1317,8 @@
   severity: info
   summary: a cutover cannot block late writes of a frozen worker
   remedy: >-
-    Grant the mirror `ClusterAction` on the target cluster; newer brokers also accept `Alter`. Otherwise stop the workers
-    that a cutover names before applications write to the target, and add the condition to `route.readiness.ignore`.
-  details: >-
-    Such a worker can later append old records to a promoted topic. A cutover normally prevents that by fencing the worker's
-    producer ID. See
-    [Frozen workers](../guides/disaster-recovery.md#frozen-workers).
+    Grant the mirror `ClusterAction` on {target}; newer brokers also accept `Alter`. Otherwise stop the workers that a
+    cutover names before applications write to {target}, and add `maintenance_needed` to `route.readiness.ignore`.
   ignorable: true
   in:
     cutover:
@@ -1551,16 +1331,8 @@
   summary: topics on {target} have unclean.leader.election.enable=true
   remedy: >-
     Set the config to `false` on each of these topics. The message has the command for the first one. If you accept that
-    {target} can lose copies, add the condition to `route.readiness.ignore`.
-  details: >-
-    Causeway [assumes](../concepts/limits.md#assumptions-about-a-standby) that the leader elections of a standby are clean.
-    An unclean election can remove records that the standby has acknowledged. The value can be the default of the brokers.
-    In that case, set it in `route.topics.rules`, so that new topics get `false` too.
-    Config sync does not copy this config to a standby. A promote or a failover copies it if it is set on the source topic,
-    so the condition can appear after a failback or an undo. To prevent that, add the config to
-    `route.sync.configs.exclude`.
+    {target} can lose copies, add `maintenance_needed` to `route.readiness.ignore`.
   ignorable: true
-  of_topics: true
 - code: config_differs
   condition: config_differs
   severity: info
@@ -1568,10 +1340,7 @@
   remedy: >-
     Set the configs on the target topic, or in `route.topics.rules`. If a difference is intended, add the
     config to `route.sync.configs.exclude`, or the topic to `route.readiness.ignore`.
-  details: >-
-    `causeway sync plan` shows why a cutover cannot set them.
   ignorable: true
-  of_topics: true
   in:
     cutover:
       summary: topic configs or ACLs are not applied on {target}
@@ -1582,22 +1351,22 @@
   severity: info
   summary: applications cannot create topics under the prefix of an ACL after the cutover
   remedy: >-
-    Create the prefixed ACL on the target when no route mirrors topics with that prefix any more. If the applications
+    Create the prefixed ACL on {target} when no route mirrors topics with that prefix any more. If the applications
     create no topics, add the ACL to `route.readiness.ignore`.
   ignorable: true
 - code: access_not_restricted
   condition: acl_not_on_target
   severity: info
-  summary: the target allows access that the source denies
+  summary: "{target} allows access that {source} denies"
   remedy: >-
-    Enable an authorizer on the target and create the DENY ACLs there, or add the items to `route.readiness.ignore`.
+    Enable an authorizer on {target} and create the DENY ACLs there, or add the items to `route.readiness.ignore`.
   ignorable: true
 - code: quota_missing
   condition: config_differs
   severity: info
-  summary: the target lacks client quotas
+  summary: "{target} lacks client quotas"
   remedy: >-
-    Set the quotas on the target with `kafka-configs.sh`, or add them to `route.readiness.ignore`.
+    Set the quotas on {target} with `kafka-configs.sh`, or add them to `route.readiness.ignore`.
   ignorable: true
 - code: copies_not_purged
   condition: application_state
@@ -1605,10 +1374,8 @@
   summary: the copies of repartition topics are not purged, so they grow without a limit
   remedy: >-
     Add the `application.id` of the Kafka Streams application to `route.sync.groups.include` (`--groups`), and grant the
-    mirror `Read` and `Delete` on the repartition topics of the target. Then wait for the next round of group sync. A purge
-    stops at a record of another producer; delete it with `kafka-delete-records.sh` if it is not needed.
+    mirror `Read` and `Delete` on the repartition topics of {target}. A purge stops at a record of another producer.
   ignorable: true
-  of_topics: true
 
 # Blockers and warnings that only the plan of a cutover has. A plan also uses some of the codes above.
 - code: source_still_written
@@ -1639,44 +1406,41 @@
 - code: open_transaction
   condition: open_transaction
   severity: warning
-  summary: source partitions have an open transaction
+  summary: partitions have an open transaction on {source}
   remedy: >-
     Let its producer commit or abort it, or wait for `transaction.timeout.ms`. A transaction that stays open longer is
     hanging, which can happen after a broker failure. End it with `kafka-transactions.sh abort` (KIP-664).
   cases:
     abortable: >-
-      Let its producer commit or abort it, or wait for `transaction.timeout.ms`. End a hanging transaction with
-      `kafka-transactions.sh abort` (KIP-664). If you accept this code, the switch aborts each transaction that does not end
-      within a second, and fences its producer. The mirror needs the ACL Write on the transactional ID for that. A
-      transaction without a mirrored partition is not aborted, and a group with offsets in it may repeat records.
+      Let its producer end it, or use `kafka-transactions.sh abort`. If you accept this code, the switch aborts each
+      transaction that does not end within a second, and fences its producer. The mirror needs the ACL Write on the
+      transactional ID for that.
 - code: transactions_unknown
   condition: open_transaction
   severity: warning
   summary: the switch can miss an open transaction that has no record yet
   remedy: >-
-    The switch must list the transactions of all coordinators. For that, every broker must be available and run Kafka 3.0
-    or later, and the mirror needs the ACL Describe on the transactional IDs of the clients. The abort markers of a missed
-    transaction arrive after the switch, and shift the offsets of the reverse direction.
+    Every broker must be available and run Kafka 3.0 or later, and the mirror needs the ACL Describe on the
+    transactional IDs of the clients. A missed transaction shifts the offsets of the reverse direction.
 - code: source_reachable
   condition: request_refused
   severity: warning
-  summary: the source is reachable
+  summary: "{source} is reachable"
   remedy: >-
-    Use `causeway promote --reverse --to TARGET --route ROUTE`, which leaves no record on the source. If only a worker reaches the
-    source,
-    first repair the leader's connection, or stop the leader so that another process leads.
+    Use `causeway promote --reverse --to TARGET --route ROUTE`, which leaves no record on {source}. If only a worker
+    reaches {source}, first repair the leader's connection, or stop the leader so that another process leads.
 - code: topic_recreated
   condition: records_lost
   severity: error
   summary: topics were deleted or recreated, so their recorded offsets are invalid
   remedy: >-
-    Copy such a topic again in full with `causeway topics rebuild TOPIC --route ROUTE`. To keep the records on the
-    target, use `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE` instead.
-    `causeway topics remove TOPIC --route ROUTE` gives the topic up.
+    Copy such a topic again in full with `causeway topics rebuild TOPIC --route ROUTE`. To keep the records on {target},
+    use `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE` instead. `causeway topics
+    remove TOPIC --route ROUTE` gives the topic up.
   in:
     failover:
       remedy: >-
-        Deleting a topic on the target also deletes its synced offsets, so set the offsets of its consumer groups before
+        Deleting a topic on {target} also deletes its synced offsets, so set the offsets of its consumer groups before
         they start there. A later failback rebuilds these topics.
     failback:
       remedy: >-
@@ -1707,9 +1471,6 @@
   summary: topics have moved to {target}, so the command must name its destination
   remedy: >-
     Add `--to CLUSTER`, with the cluster that the clients will use. The refusal prints the complete command.
-  details: >-
-    `--to` may be omitted only while the selected topics are active on the configured source of the route. A repeated
-    command therefore never moves them back. `--accept` does not apply.
   cases:
     mirrored_back: To move the topics to {source}, run `{to_source}`.
     promoted: To move the topics to {source}, run `causeway failback --route ROUTE`, and then `{to_source}`.
@@ -1723,8 +1484,6 @@
   remedy: >-
     Run `causeway failback --topics TOPIC --route ROUTE`, and repeat the command. If the applications have stayed on
     {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE` instead.
-  details: >-
-    If a promote also selects topics that can move, accepting this code moves only those.
   cases:
     rebuilding: Run `causeway failback --rebuild --topics TOPIC --route ROUTE`, and repeat the command.
 - code: active_cluster_unknown
@@ -1734,32 +1493,26 @@
   remedy: >-
     Check `--to` and `--topics`. `causeway topics list --route ROUTE` shows the mirrored topics. If a direction of the
     route has no leader, repeat the command when it has one.
-  details: >-
-    The topics are not mirrored to the destination, so the command cannot move them. Only the direction that mirrors
-    from the destination can confirm that they are there already, and its state is on the other cluster.
   in:
     retire:
       summary: the state on {source} cannot be read, so the retirement assumes that the clients still use {target}
       remedy: >-
-        None, unless a later cutover has moved the clients to {source}. Retire nothing in that case, and repair {source}.
+        If a later cutover has moved the clients to {source}, retire nothing, and repair {source}.
 - code: copy_only
   condition: copy_only
   severity: info
   summary: topics are copy-only, so they have no readiness and no cutover
   remedy: >-
-    None. To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`. Then run
-    `causeway groups sync GROUP --route ROUTE` for each of its groups, and `causeway topics remove TOPIC --route ROUTE`.
-    Remove it from the configuration too. Set its write ACLs and `min.insync.replicas` on the target yourself.
-  details: >-
-    `causeway check` shows the reason of each topic. A copy-only topic keeps its health, its lag and its recovery point. A cutover of the whole
-    route leaves it alone, so it is still copied afterwards.
+    To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`, `causeway groups sync GROUP
+    --route ROUTE` for each group, and `causeway topics remove TOPIC --route ROUTE`. Remove it from the configuration.
+    Set its write ACLs and `min.insync.replicas` on {target}.
   in:
     cutover:
       summary: copy-only topics have no cutover, and are still copied to {target}
       remedy: >-
-        To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`. Then run
-        `causeway groups sync GROUP --route ROUTE` for each of its groups, and `causeway topics remove TOPIC --route ROUTE`.
-        Remove it from the configuration too. Set its write ACLs and `min.insync.replicas` on {target} yourself.
+        To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`, `causeway groups sync
+        GROUP --route ROUTE` for each group, and `causeway topics remove TOPIC --route ROUTE`. Remove it from the
+        configuration. Set its write ACLs and `min.insync.replicas` on {target}.
     failover:
       remedy: >-
         Before you start the clients of such a topic on {target}, set its write ACLs and check the offsets of its groups.
@@ -1772,9 +1525,6 @@
   remedy: >-
     Do not move the clients of these topics. A topic that was removed from the route stays where it is. A topic that is
     active on {source} needs a failback or an undo first. Otherwise repeat the command when {source} is reachable.
-  details: >-
-    A failover does not depend on the other direction of the route, which keeps its state on the lost cluster. The topics
-    that this direction was mirroring are on the destination already, and their clients can continue.
 - code: not_promoted
   condition: request_refused
   severity: error
@@ -1844,7 +1594,7 @@
   severity: warning
   summary: topics are skipped, because this cutover is already done for them
   remedy: >-
-    None. `causeway cutovers list` shows the earlier cutover.
+    `causeway cutovers list` shows the earlier cutover.
   in:
     reverse:
       summary: topics are on {target} already, but are not mirrored back
@@ -1853,32 +1603,24 @@
 - code: group_active_on_source
   condition: clients_active
   severity: warning
-  summary: consumer groups are still reading the source
+  summary: consumer groups are still reading {source}
   remedy: >-
-    Stop the consumers or let them catch up. Otherwise they read some records again on the target.
+    Stop the consumers or let them catch up. Otherwise they read some records again on {target}.
 - code: gateway_bypassed
   condition: clients_active
   severity: warning
   summary: producers may write to {source} without a gateway, and would then not move
   remedy: >-
     Make sure that all producers use a gateway, or stop them. A write counts for up to one minute.
-  details: >-
-    The check uses record timestamps, and cannot distinguish two producers without idempotence. A broker that needs
-    seconds to store a write can also cause this finding while the clients are paused; retry the switch in that case.
 - code: topic_not_moved
   condition: dependency_not_mirrored
   severity: info
   summary: clients of gateways use topics that have no standby with the same name and partitions
   remedy: >-
-    Add the topics to `route.topics.include`, or connect these clients to their cluster directly.
-    The clients of a copy-only topic must connect directly, because its consumers could skip records on the other cluster.
-    If the standby has more partitions, add them on the active cluster too.
-    After a failover, create missing topics, and restart their clients.
-  details: >-
-    A failover only warns of a topic that is not mirrored. A copy-only topic, or a mirrored topic with another name or
-    other partitions, blocks it, which the status shows as `failover_blocked`.
+    Add the topics to `route.topics.include`, or connect these clients to their cluster directly, as the clients of a
+    copy-only topic must. If {target} has more partitions, add them on {source} too. After a failover, create missing
+    topics, and restart their clients.
   ignorable: true
-  of_topics: true
 - code: protocol_unsupported
   condition: gateway_not_ready
   severity: info
@@ -1894,9 +1636,6 @@
   summary: the list of the gateways' clients may be incomplete
   remedy: >-
     A client that is not listed moves too, but has no outcome. Compare `causeway gateways list` with your applications.
-  details: >-
-    A gateway learns of a client from the responses of the active cluster, and keeps its list only in memory. After a
-    start or a switch, the condition ends within 20 seconds.
 - code: application_split
   condition: dependency_not_mirrored
   severity: warning
@@ -1911,8 +1650,6 @@
   remedy: >-
     Before you start the workers, set the connector to STOPPED in their config topic, as docs/guides/applications.md shows. Then
     start the workers, send the listed request, and resume the connector. The connector repeats some records.
-  details: >-
-    See [Move applications](../guides/applications.md#rewind-source-connectors-after-a-failover).
   in:
     cutover:
       summary: source connector {name} may be ahead of the mirrored records
@@ -1921,47 +1658,42 @@
   severity: warning
   summary: group sync has not finished a round in time, so it is unknown whether consumer groups skip or repeat records
   remedy: >-
-    Without that round, the groups keep the offsets of the earlier rounds on {target}, and a group that was never synced
-    applies its `auto.offset.reset`. What the report says about single groups can be outdated. Check the offsets of a group
-    before you start its consumers: `kafka-consumer-groups.sh --bootstrap-server BROKER --describe --group GROUP`. If {source}
-    is reachable, `causeway groups sync GROUP --force --route ROUTE` corrects them.
-  details: >-
-    A failover waits 20 seconds for a round, or 0.25 seconds if it accepts this blocker. The usual causes are a group
-    coordinator that hangs, and a client that has created very many groups. Exclude those groups in
-    `route.sync.groups.exclude`, and restrict the client's group ACLs.
+    The groups keep the offsets of earlier rounds, and a group that was never synced applies its `auto.offset.reset`.
+    Check the offsets on {target} with `kafka-consumer-groups.sh` before you start the consumers. If {source} is
+    reachable, `causeway groups sync GROUP --force --route ROUTE` corrects them.
 - code: group_sync_off
   condition: group_not_selected
   severity: warning
-  summary: consumer group sync is off, so no group gets offsets on the target
+  summary: consumer group sync is off, so no group gets offsets on {target}
   remedy: >-
     Set `route.sync.groups.include` (`--groups`).
 - code: no_writer
   condition: acl_not_on_target
   severity: warning
-  summary: no ACL on the target allows an application to write
+  summary: no ACL on {target} allows an application to write
   remedy: >-
-    Grant `Write` to the producers on the target, and delete the DENY ACLs that override it there. Producers that are
+    Grant `Write` to the producers on {target}, and delete the DENY ACLs that override it there. Producers that are
     super users need no ACL.
 - code: access_restored
   condition: side_effect
   severity: warning
-  summary: the cutover grants access that was revoked on the source in the last 24 hours
+  summary: the cutover grants access that was revoked on {source} in the last 24 hours
   remedy: >-
-    If the access was revoked to stop the clients for the cutover, do nothing. Otherwise revoke it on the target after
-    the cutover.
+    If the access was revoked to stop the clients for the cutover, do nothing. Otherwise revoke it on {target} after the
+    cutover.
 - code: access_revoked
   condition: acl_not_on_target
   severity: warning
-  summary: the cutover does not grant access that was revoked on the source in the last 24 hours
+  summary: the cutover does not grant access that was revoked on {source} in the last 24 hours
   remedy: >-
-    If the access was revoked only to stop these clients for the cutover, grant it on the target. Otherwise do nothing.
+    If the access was revoked only to stop these clients for the cutover, grant it on {target}. Otherwise do nothing.
 - code: extra_access
   condition: side_effect
   severity: warning
-  summary: the target's own ACLs allow access that a principal does not have on the source
+  summary: the target's own ACLs allow access that a principal does not have on {source}
   remedy: >-
-    If the principal's access was revoked on the source, revoke it on the target too. Causeway deletes only the ACLs
-    that it has created.
+    If the principal's access was revoked on {source}, revoke it on {target} too. Causeway deletes only the ACLs that it
+    has created.
 - code: promotion_not_marked
   condition: maintenance_needed
   severity: warning
@@ -1973,11 +1705,9 @@
   severity: error
   summary: applications have written to {target} since the cutover
   remedy: >-
-    If the applications have stayed on {source}, as in a drill, run
-    `causeway cutovers undo --export-stranded FILE --accept topic_rebuilt --route ROUTE`. That keeps the records of {source},
-    saves those that only {target} has to the file, and deletes these topics on {target} to copy them again. If the applications
-    have moved, run `causeway failback --route ROUTE`. That keeps the records of {target}, and does not mirror those that only
-    {source} has.
+    If the applications have stayed on {source}, as in a drill, run `causeway cutovers undo --export-stranded FILE
+    --accept topic_rebuilt --route ROUTE`, which deletes these topics on {target} and copies them again. If they have
+    moved, run `causeway failback --route ROUTE`, which keeps the records of {target}.
 - code: cutover_offsets_inexact
   condition: request_refused
   severity: error
@@ -1989,7 +1719,7 @@
   severity: warning
   summary: topics that match the route's patterns were created on {target} after the cutover, so they are copied to {source} too
   remedy: >-
-    None. To leave such a topic alone, add it to `route.topics.exclude` first.
+    To leave such a topic alone, add it to `route.topics.exclude` first.
   in:
     undo:
       summary: topics that match the route's patterns exist only on {target}
@@ -2000,7 +1730,7 @@
   severity: warning
   summary: offsets that applications have stored outside Kafka may be ahead of the mirrored records
   remedy: >-
-    Before such an application starts on the target, lower each stored offset that is higher than the given offset of its
+    Before such an application starts on {target}, lower each stored offset that is higher than the given offset of its
     partition. New records get the higher offsets, so the application would skip them.
 - code: topic_rebuilt
   condition: side_effect
@@ -2011,23 +1741,14 @@
     `causeway failback --export-stranded FILE --accept stranded_records,topic_rebuilt --route ROUTE`. That keeps the records of
     {active}, and saves those that only {standby} has to the file. If the applications have stayed on {standby}, run
     `causeway cutovers undo --route ROUTE` instead, which keeps the records of {standby}.
-  details: >-
-    The topics return with their own partitions, replication factor and configs. The plan has the reason for each topic.
-    If you accept the codes of its reasons, the topic continues at its cutover offsets instead. That is not possible if
-    the old source has lost the topic.
 - code: only_copy
   condition: stranded_records
   severity: error
   summary: the rebuild deletes records that {active} lacks or is about to delete
   remedy: >-
-    Save them first with `causeway topics rebuild TOPIC --export-stranded FILE --route ROUTE`. If such records appear
-    after an export, stop the producers on {standby}, pause the topics, and export to a new file. If {active} is deleting
-    the records, raise its retention for the time of the rebuild.
-  details: >-
-    The rebuild compares the key, value, headers and timestamp of every record. Typical causes are `route.start`, a filter, a
-    producer on the standby, and a shorter retention on the active cluster. A copy that a shorter `retention.ms` is about
-    to delete does not count. If both topics are compacted, a mirrored record that the log cleaner has removed from the
-    active cluster is no loss. Records that a cutover has left on the old source have the code `stranded_records` instead.
+    Save them first with `causeway topics rebuild TOPIC --export-stranded FILE --route ROUTE`. If more such records
+    appear, stop the producers on {standby}, pause the topics, and export to a new file. If {active} is deleting the
+    records, raise its retention.
   in:
     failback:
       remedy: >-
@@ -2059,11 +1780,11 @@
   severity: warning
   summary: mirroring back adds partitions to topics, which cannot be undone
   remedy: >-
-    None. Producers may then choose other partitions for their keys than they did on this cluster before.
+    Check whether the applications tolerate that keys get other partitions than they had on this cluster before.
 - code: records_missing
   condition: stranded_records
   severity: warning
-  summary: the target may lack records
+  summary: "{target} may lack records"
   remedy: >-
     Resolve the cause. After a cutover, `causeway gaps export FILE --route ROUTE` saves the records.
 
@@ -2101,13 +1822,8 @@
     an incomplete copy on {target} has temporary records that preserve the offsets (filler records), or could not be
     searched for them
   remedy: >-
-    If {source} is reachable, wait until the padding has ended. Otherwise, to keep the records, make the log cleaner
-    remove the tombstones of the key `causeway.filler`: set `min.compaction.lag.ms=0`, `max.compaction.lag.ms=1000` and
-    `delete.retention.ms=0` on the topic on {target}, which removes its other tombstones too. Produce a record with an
-    unused key to each of these partitions every 30 seconds until this check passes. Then restore the configs. Delete
-    the copy only if that fails. Save the records that you need from these partitions on {target}, add `delete` to the
-    topic's `cleanup.policy` temporarily with `retention.ms=-1`, and delete the records before the given offset with
-    `kafka-delete-records.sh`.
+    If {source} is reachable, wait until the padding has ended. Otherwise remove the filler records on {target}, as
+    docs/guides/troubleshooting.md shows.
 - code: logs_not_compared
   condition: status_unknown
   severity: warning
@@ -2119,7 +1835,7 @@
   severity: error
   summary: a cluster has lost mirrored records, so the cutover offsets are earlier than recorded
   remedy: >-
-    None. The records after these offsets are copied, or are listed by `causeway gaps list`.
+    `causeway gaps list` shows the records after these offsets that are not copied.
 - code: already_mirrored_back
   condition: request_refused
   severity: error
@@ -2165,7 +1881,7 @@
   severity: warning
   summary: the records that {source} had not mirrored are lost
   remedy: >-
-    None. Their topic no longer exists.
+    Inform the owners of the topic. It no longer exists, so the records cannot be saved.
 - code: copies_may_expire
   condition: side_effect
   severity: warning
@@ -2203,9 +1919,8 @@
   severity: warning
   summary: applications on both clusters will share the schemas, and only one registry can assign their IDs
   remedy: >-
-    The registry moves with the last topic. Until then, let the producers on both clusters use the registry that the message
-    names as writable. A registry in IMPORT mode serves consumers, but rejects new schemas. A copy-only topic has moved
-    when you have removed it from the route.
+    The registry moves with the last topic. Until then, let the producers on both clusters use the registry that the
+    message names as writable. A copy-only topic has moved when you have removed it from the route.
   in:
     failover:
       remedy: >-
@@ -2296,9 +2011,8 @@
   severity: warning
   summary: gateways that do not move may have unknown clients that use the topics
   remedy: >-
-    A gateway does not know all its clients just after a start, a switch or a lost connection, or while a broker or a
-    partition is unavailable. Retry in 15 seconds, or make sure that no client of these gateways uses the topics.
-    To move the gateways of this route, omit `--topics`.
+    Retry in 15 seconds, when all brokers and partitions are available. Or make sure that no client of these gateways
+    uses the topics. To move the gateways of this route, omit `--topics`.
 - code: gateway_unverified
   condition: gateway_not_ready
   severity: warning
@@ -2326,16 +2040,16 @@
   severity: info
   summary: topics are promoted, and have no standby
   remedy: >-
-    To make the old source their standby, run `causeway failback --route ROUTE`. If the move is final, run
-    `causeway cutovers retire --route ROUTE`.
+    To make {source} their standby, run `causeway failback --route ROUTE`. If the move is final, run `causeway cutovers
+    retire --route ROUTE`.
   state: promoted
   explains: [promoted, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
 - code: retired
   condition: promoted
   severity: info
-  summary: the move to the target is final
+  summary: the move to {target} is final
   remedy: >-
-    None. Remove the route when no gateway follows it, and you no longer need its reports.
+    Remove the route when no gateway follows it, and you no longer need its reports.
   state: retired
   explains: [retired, source_unreachable, source_unknown, source_broker_unreachable, no_worker, target_unreachable,
     target_broker_unreachable, route_paused, certificate_expiring, nothing_mirrored]
@@ -2344,7 +2058,7 @@
   severity: info
   summary: the topics are mirrored in the opposite direction
   remedy: >-
-    None. The status of that direction shows whether the topics are replicated.
+    The status of that direction shows whether the topics are replicated.
   state: promoted
   explains: [failed_back, source_unreachable, source_unknown, source_broker_unreachable, no_worker, nothing_mirrored]
 - code: worker_view
@@ -2366,15 +2080,15 @@
   severity: info
   summary: a topic pattern matches nothing
   remedy: >-
-    None, if the topics do not exist yet. Otherwise correct `route.topics.include` (`--topics`), or grant Describe on the
-    topics to the principal of the mirror.
+    If the topics exist already, correct `route.topics.include` (`--topics`), or grant Describe on them to the principal
+    of the mirror.
 - code: group_pattern_unmatched
   condition: misconfigured
   severity: info
   summary: a consumer group pattern matches nothing
   remedy: >-
-    None, if the groups do not exist yet. Otherwise correct `route.sync.groups.include` (`--groups`), or grant Describe
-    on the groups to the principal of the mirror.
+    If the groups exist already, correct `route.sync.groups.include` (`--groups`), or grant Describe on them to the
+    principal of the mirror.
 - code: state_not_durable
   condition: maintenance_needed
   severity: info
@@ -2390,9 +2104,9 @@
 - code: offsets_aligning
   condition: lagging
   severity: info
-  summary: records wait until a hole in the offsets is filled on the target
+  summary: records wait until a hole in the offsets is filled on {target}
   remedy: >-
-    None. If the lag matters more than identical offsets, turn off `route.preserve_offsets`.
+    Wait. If the lag matters more than identical offsets, turn off `route.preserve_offsets`.
 - code: rate_limited
   condition: lagging
   severity: info

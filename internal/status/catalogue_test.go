@@ -2,6 +2,7 @@ package status
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -25,6 +26,9 @@ func TestEveryCodeHasASummaryAndARemedy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	procedures := []Procedure{
+		InCutover, InPromote, InReverse, InFailover, InFailback, InRebuild, InUndo, InRetire, InHold, InCancel,
+	}
 	var declared, described []Code
 	for _, match := range regexp.MustCompile(`Code = "(\w+)"`).FindAllSubmatch(source, -1) {
 		declared = append(declared, Code(match[1]))
@@ -36,7 +40,7 @@ func TestEveryCodeHasASummaryAndARemedy(t *testing.T) {
 			t.Errorf("the entry of %s is incomplete: %+v", e.Code, e)
 		}
 		for procedure := range e.In {
-			if procedureNames[procedure] == "" {
+			if !slices.Contains(procedures, procedure) {
 				t.Errorf("%s has a text for the unknown procedure %s", e.Code, procedure)
 			}
 		}
@@ -72,6 +76,44 @@ func TestEveryReasonBelongsToOneOfAFewConditions(t *testing.T) {
 	}
 	slices.Sort(used)
 	require.ElementsMatch(t, described, slices.Compact(used))
+}
+
+func TestRemediesAreShortAndSayWhatToDo(t *testing.T) {
+	t.Parallel()
+	for _, entry := range Catalogue() {
+		remedies := slices.AppendSeq([]string{entry.Text().Remedy}, maps.Values(entry.Cases))
+		for _, text := range entry.In {
+			remedies = append(remedies, text.Remedy)
+		}
+		for _, remedy := range remedies {
+			require.LessOrEqual(t, len(strings.Fields(remedy)), 55, "%s: %s", entry.Code, remedy)
+			require.False(t, strings.HasPrefix(remedy, "None"), "%s: %s", entry.Code, remedy)
+		}
+	}
+}
+
+func TestTheStatusNamesTheClusters(t *testing.T) {
+	t.Parallel()
+	for _, entry := range Catalogue() {
+		got := Group([]Condition{entry.Code.OfRoute("")}, cmdline.Scope{Source: "sjc1", Target: "dca1"}, now)[0]
+		template := entry.Text().Summary + entry.Text().Remedy
+		for placeholder, name := range map[string]string{"{source}": "cluster sjc1", "{target}": "cluster dca1"} {
+			require.Equal(t, strings.Count(template, placeholder), strings.Count(got.Summary+got.Remedy, name), entry.Code)
+		}
+	}
+}
+
+func TestTheUndoOfALaterWaveNamesItsTopics(t *testing.T) {
+	t.Parallel()
+	failedOver := FailedOver.OfRoute("")
+	commands := func() []string {
+		return cmdline.Commands(Group([]Condition{failedOver}, cmdline.Scope{}, now)[0].Remedy)
+	}
+	require.Contains(t, commands(), "causeway cutovers undo")
+
+	failedOver.RemedyTopics = []string{"carts"}
+	require.Contains(t, commands(), "causeway cutovers undo --topics carts")
+	require.NotContains(t, commands(), "causeway cutovers undo")
 }
 
 func TestAnUnknownCodeIsAnError(t *testing.T) {

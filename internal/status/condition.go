@@ -49,7 +49,7 @@ type Condition struct {
 	// Message has the details, such as the broker and its error. It may be empty. No code decides on this text.
 	Message string `json:"message"`
 
-	// Group sets these three fields from the catalogue. Summary is one line, such as "target unreachable for 2 min".
+	// Group sets these three fields from the catalogue. Summary is one line, such as "cluster b is unreachable for 2 min".
 	Summary  string    `json:"summary,omitempty"`
 	Remedy   string    `json:"remedy,omitempty"`
 	Failover Readiness `json:"failover,omitempty"`
@@ -131,7 +131,8 @@ func Has(conditions []Condition, code Code) bool {
 }
 
 // Group combines the conditions that have the same code and scope, and sorts the result by importance. A combined
-// condition has the earliest start time, and the message of the first condition. commands completes the remedies.
+// condition has the earliest start time, and the message of the first condition. commands completes the remedies, and
+// names the clusters.
 func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Condition {
 	grouped := []Condition{}
 	for i := range conditions {
@@ -148,13 +149,16 @@ func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Cond
 	for i := range grouped {
 		c := &grouped[i]
 		e := grouped[i].Code.Entry()
-		c.Summary = c.summary(now)
+		text := e.Text()
 		scope := commands
 		scope.Topics = c.SourceTopics()
 		if len(c.RemedyTopics) > 0 {
 			scope.Topics = c.RemedyTopics
+			text.Remedy = cmp.Or(e.Cases[CaseLaterWave], text.Remedy)
 		}
-		c.Remedy = c.FillSubject(scope.Complete(cmp.Or(c.Remedy, e.Remedy)))
+		text = text.For(commands.Source, commands.Target)
+		c.Summary = c.summary(text.Summary, now)
+		c.Remedy = c.FillSubject(scope.Complete(text.Remedy))
 		c.Failover = e.Failover
 	}
 	return grouped
@@ -201,8 +205,7 @@ func (c *Condition) add(other *Condition) {
 }
 
 // summary names the subjects of a condition. Without subjects, it states how long the problem has lasted.
-func (c *Condition) summary(now time.Time) string {
-	text := c.Code.Entry().Summary
+func (c *Condition) summary(text string, now time.Time) string {
 	if len(c.Workers) > 0 {
 		text += " (process " + strings.Join(c.Workers, ", ") + ")"
 	}

@@ -37,6 +37,7 @@
         Find out which cluster has the records that you need, before you reset a partition or rebuild a topic. The remedy
         in the status has the commands.
     - name: topic_not_mirrored
+      of_topics: true
       summary: A selected topic is not being copied.
       action: Correct the cause that the message names, or exclude the topic. `causeway topics list --excluded` shows why topics are left out.
     - name: paused
@@ -64,18 +65,24 @@
       action: Follow the remedy during working hours.
 
 - title: A failover would not cover everything
+  intro: >-
+    To leave an item unprotected, add `CONDITION` or `CONDITION:PATTERN` to `route.readiness.ignore`. That works for the
+    conditions that are marked *ignorable*, and never hides an outage or a halt.
   conditions:
     - name: failover_blocked
       summary: A failover would be refused, or would wait, if the source were lost now.
       action: "`causeway failover --to TARGET --dry-run` lists the blockers."
     - name: known_gaps
+      of_topics: true
       summary: One cluster has, or had, records that the other lacks.
       action: >-
         List them with `causeway gaps list`, save them with `causeway gaps export FILE`, and then run `causeway gaps accept`.
     - name: keys_differ
+      of_topics: true
       summary: Keys of a compacted topic have, or may have, other latest values on the standby.
       action: Wait for the comparison. If keys differ, run `causeway topics rebuild TOPIC`.
     - name: offsets_differ
+      of_topics: true
       summary: Records have other offsets on the standby.
       action: >-
         Synced consumer groups need nothing. Translate offsets that are stored outside Kafka with `causeway offsets translate`.

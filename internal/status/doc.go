@@ -11,11 +11,13 @@
 //
 //   - A good verdict needs evidence. The zero value of every fact means unknown, and so does a fact that has expired.
 //     Removing a fact, or making it older, never improves the result of Evaluate.
-//   - Every condition has a [Code] of the catalogue, and every code has a summary and a remedy.
+//   - Every condition has a [Type], one of at most 40 stable names, and a [Code], its reason. Every reason has a summary and
+//     a remedy. Alerts, route.readiness.ignore and the runbook use only the types.
 //   - Evaluate does no I/O and does not read the clock.
 //
-// # Adding a code
+// # Adding a reason
 //
-// Add a constant to codes.go and an entry to catalogue.yaml. The entry decides what the code means for the verdict.
-// Then regenerate docs/reference/runbook.md with `go test ./internal/status -run Runbook -update`.
+// Add a constant to codes.go, an entry to catalogue.yaml and a row to effects.txt. The entry names the condition of
+// conditions.yaml that asks the operator for the same action. If the reason is ignorable, the existing entries of
+// route.readiness.ignore cover it, so it must not be much worse than the other ignorable reasons of that condition.
 package status

@@ -13,7 +13,7 @@ type Facts struct {
 	RouteName string
 	// Self is the ID of the process, which is also the key of its own worker's report.
 	Self string
-	// SourceName and TargetName are the names of the clusters, for the commands in remedies. They may be empty.
+	// SourceName and TargetName are the names of the clusters, for summaries and remedies. They may be empty.
 	SourceName, TargetName string
 	// Process holds what the process knows at first hand, such as the health of the coordination backend.
 	Process Observation

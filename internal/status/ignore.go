@@ -10,30 +10,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
-// Ignore is an entry of route.readiness.ignore: an item of the inventory that the user has chosen not to protect.
+// Ignore is an entry of route.readiness.ignore: an item of the inventory that the user has chosen not to protect. It covers
+// only the ignorable reasons of its condition, so it never hides a fault of the route.
 type Ignore struct {
-	code     Code
-	subjects *regexp.Regexp // nil matches all subjects
+	condition Type
+	subjects  *regexp.Regexp // nil matches all subjects
 }
 
-// ParseIgnore parses CODE or CODE:PATTERN. The pattern (RE2) must match a whole subject.
+// ParseIgnore parses CONDITION or CONDITION:PATTERN. The pattern (RE2) must match a whole subject.
 func ParseIgnore(text string) (Ignore, error) {
 	name, pattern, limited := strings.Cut(text, ":")
 	pattern = strings.TrimSpace(pattern)
-	var ignorable []string
-	entries := Catalogue()
-	for i := range entries {
-		if entries[i].Ignorable {
-			ignorable = append(ignorable, string(entries[i].Code))
-		}
-	}
-	ignore := Ignore{code: Code(name)}
-	if !slices.Contains(ignorable, name) {
-		problem := "only items of the inventory can be ignored"
-		if ignore.code.Entry().Code != ignore.code {
-			problem = "unknown code" + yamlconf.DidYouMean(name, ignorable, "")
-		}
-		return Ignore{}, errors.New(problem + " (the valid codes are " + strings.Join(ignorable, ", ") + ")")
+	ignore := Ignore{condition: Type(name)}
+	if !ignore.condition.Ignorable() {
+		return Ignore{}, notIgnorable(name)
 	}
 	if limited {
 		if _, err := regexp.Compile(pattern); err != nil {
@@ -47,11 +37,41 @@ func ParseIgnore(text string) (Ignore, error) {
 	return ignore, nil
 }
 
+// notIgnorable returns the error for a name that is not an ignorable condition.
+func notIgnorable(name string) error {
+	reason := Code(name).Entry()
+	known := reason.Code == Code(name)
+	if known && reason.Ignorable {
+		return fmt.Errorf("%s is a reason; use its condition %s", name, reason.Type)
+	}
+
+	var valid []string
+	for _, entry := range Types() {
+		known = known || entry.Name == Type(name)
+		if entry.Name.Ignorable() {
+			valid = append(valid, string(entry.Name))
+		}
+	}
+	problem := "only items of the inventory can be ignored"
+	if !known {
+		problem = "unknown condition" + yamlconf.DidYouMean(name, valid, "")
+	}
+	return errors.New(problem + " (the valid conditions are " + strings.Join(valid, ", ") + ")")
+}
+
+// OfTopics reports whether the pattern of the entry selects topics or partitions.
+func (i Ignore) OfTopics() bool {
+	return slices.ContainsFunc(Types(), func(e TypeEntry) bool { return e.Name == i.condition && e.OfTopics })
+}
+
 // Ignored reports whether one of the entries covers all subjects of a condition.
 func Ignored(entries []Ignore, c Condition) bool {
 	return slices.ContainsFunc(entries, func(i Ignore) bool {
-		if i.code != c.Code || i.subjects == nil {
-			return i.code == c.Code
+		if reason := c.Code.Entry(); !reason.Ignorable || reason.Type != i.condition {
+			return false
+		}
+		if i.subjects == nil {
+			return true
 		}
 		return len(c.Subjects) > 0 && !slices.ContainsFunc(c.Subjects, func(s string) bool { return !i.subjects.MatchString(s) })
 	})

@@ -17,7 +17,7 @@ func TestIgnoredItemsDoNotLimitTheReadiness(t *testing.T) {
 		"group_not_selected:test-.*":   NotReady,
 		"group_not_selected":           ReadyWithLimits,
 		"group_not_selected:test-.*|a": ReadyWithLimits,
-		"group_not_selected:test-.* group_not_selected:a quota_missing": Ready,
+		"group_not_selected:test-.* group_not_selected:a config_differs": Ready,
 	} {
 		f := goodFacts()
 		f.Inventory.Conditions = []Condition{
@@ -34,6 +34,14 @@ func TestIgnoredItemsDoNotLimitTheReadiness(t *testing.T) {
 			t.Errorf("%q: %+v", entries, r)
 		}
 	}
+}
+
+func TestAnEntryDoesNotHideTheFaultsOfItsCondition(t *testing.T) {
+	t.Parallel()
+	entry, err := ParseIgnore("topic_not_mirrored")
+	require.NoError(t, err)
+	require.True(t, Ignored([]Ignore{entry}, TopicOnBothClusters.Of(ScopeTopic, "a", "")))
+	require.False(t, Ignored([]Ignore{entry}, TopicMissing.Of(ScopeTopic, "a", "")))
 }
 
 func TestASpaceAfterTheColonIsNotPartOfThePattern(t *testing.T) {

@@ -150,7 +150,7 @@ func (c Code) Risk() Risk {
 		ApplicationSplit, OutputsNotMirrored, InternalTopicsRenamed, TopicUsedByGateway, TopicUsedByOtherGateway,
 		GatewayClientsUnknown:
 		return RiskTopicsLeftBehind
-	case GroupsNotChecked, GroupsUnknown, SchemasNotCompared, KeysNotCompared, LogStartsNotCompared,
+	case GroupsNotChecked, SchemasNotCompared, KeysNotCompared, LogStartsNotCompared,
 		ClustersNotCompared, TransactionsUnknown, ActiveClusterUnknown, DiscoveryFailed, InventoryIncomplete,
 		InventoryUnknown, ClientListIncomplete, StrandedUnknown, StateWriteRejected, DuplicateProcess, LeaderOutdated,
 		FingerprintMismatch, PatternsDiffer, WorkerUnresponsive, PartitionUnknown, UnknownCode:

@@ -2,10 +2,8 @@ package status
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,31 +14,39 @@ import (
 
 const (
 	runbookPath = "../../docs/reference/runbook.md"
-	// codesHeading starts the generated part of the runbook. The text before it is written by hand.
-	codesHeading = "\n## Codes\n"
-	codesIntro   = "<!-- Generated from internal/status/catalogue.yaml. -->\n\nA route with a warning or an error is not healthy.\n"
+	// generatedMark starts the generated part of the runbook. The text before it is written by hand.
+	generatedMark = "<!-- The rest is generated from conditions.yaml and risks.go in internal/status. -->\n"
+	// maxRunbookWords is what a person reads in about ten minutes.
+	maxRunbookWords = 2400
 )
 
-func TestRunbookMatchesTheCatalogue(t *testing.T) {
+func TestRunbookMatchesTheConditions(t *testing.T) {
 	t.Parallel()
-	have := readFile(t, runbookPath)
-	head, _, found := strings.Cut(have, codesHeading)
+	head, _, found := strings.Cut(readFile(t, runbookPath), generatedMark)
 	require.True(t, found)
-	parts := []string{head, codesHeading, "\n", codesIntro}
-	for i := range Catalogue() {
-		parts = append(parts, section(&Catalogue()[i]))
+
+	parts := []string{head, generatedMark}
+	for _, chapter := range chapters() {
+		parts = append(parts, "\n## "+chapter.Title+"\n")
+		if chapter.Intro != "" {
+			parts = append(parts, paragraph(chapter.Intro))
+		}
+		for _, condition := range chapter.Conditions {
+			parts = append(parts, section(condition))
+		}
 	}
-	want := strings.Join(parts, "") + readinessSection()
+	want := strings.Join(parts, "") + risksSection()
 	testkit.Golden(t, runbookPath, want)
+	require.LessOrEqual(t, len(strings.Fields(want)), maxRunbookWords)
 }
 
-// The tests of package cli check the commands and the flags in the runbook.
+// The tests of package cli check the commands and the flags in the remedies.
 func TestRemediesNameConfigKeysThatExist(t *testing.T) {
 	t.Parallel()
 	reference := readFile(t, "../../docs/reference/configuration.md")
 	key := regexp.MustCompile("`((?:route|routes|clusters|worker|controller|coordination|offsets|server)\\.[a-z_.]+)[`:]")
 	for _, e := range Catalogue() {
-		for _, m := range key.FindAllStringSubmatch(e.Remedy+e.Details+fmt.Sprint(e.In), -1) {
+		for _, m := range key.FindAllStringSubmatch(e.Remedy+fmt.Sprint(e.In, e.Cases), -1) {
 			listed := strings.Contains(reference, "\n| `"+m[1]+"` |")
 			require.True(t, listed, "%s names the unknown config key %s", e.Code, m[1])
 		}
@@ -54,57 +60,30 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
-var procedureNames = map[Procedure]string{
-	InCutover:  "a cutover",
-	InPromote:  "a promote",
-	InReverse:  "a promote that reverses the route",
-	InFailover: "a failover",
-	InFailback: "a failback",
-	InRebuild:  "a rebuild",
-	InUndo:     "an undo",
-	InRetire:   "a retirement",
-	InHold:     "a client switch",
-	InCancel:   "a cancellation",
+func section(condition TypeEntry) string {
+	text := condition.Summary + " " + condition.Action
+	if condition.Name.Ignorable() {
+		text += " *Ignorable.*"
+	}
+	return "\n### " + string(condition.Name) + "\n" + paragraph(text)
 }
 
-// section returns the runbook entry of a code. It has no table, because the web UI cannot show one.
-func section(e *Entry) string {
-	severity := strings.ToUpper(string(e.Severity[:1])) + string(e.Severity[1:])
-	remedy := regexp.MustCompile(`^None\b`).ReplaceAllString(e.Remedy, "Do nothing") // the paragraph has no label
-	text := "\n### " + string(e.Code) + "\n" + paragraph(fmt.Sprintf("**%s:** %s.", severity, e.Summary)) + paragraph(remedy)
-	if e.Details != "" {
-		text += paragraph(e.Details)
+func risksSection() string {
+	lines := []string{
+		"\n## Risks",
+		paragraph("A refused cutover changes nothing, and names the risk of each blocker that `--accept RISK` can override. " +
+			"The risks in bold can destroy data."),
+		"| risk | consequence |",
+		"|---|---|",
 	}
-	var variants strings.Builder
-	for _, procedure := range slices.Sorted(maps.Keys(e.In)) {
-		if e.In[procedure].Remedy != "" {
-			in := e.TextIn(procedure).General()
-			remedy = strings.Replace(in.Remedy, "None.", "Do nothing.", 1)
-			variants.WriteString(paragraph(fmt.Sprintf("**In %s:** %s. %s", procedureNames[procedure], in.Summary, remedy)))
+	for _, risk := range Risks() {
+		name := "`" + string(risk.Risk) + "`"
+		if risk.Destroys {
+			name = "**" + name + "**"
 		}
+		lines = append(lines, "| "+name+" | "+risk.Consequence+" |")
 	}
-	return text + variants.String()
-}
-
-// readinessSection lists the effects of the codes on the failover readiness.
-func readinessSection() string {
-	codes := func(intro string, matches func(Entry) bool) string {
-		var names []string
-		for _, e := range Catalogue() {
-			if matches(e) {
-				names = append(names, "`"+string(e.Code)+"`")
-			}
-		}
-		slices.Sort(names)
-		return paragraph(intro + " " + strings.Join(names, ", ") + ".")
-	}
-	return "\n## Failover readiness\n" +
-		paragraph("Every code makes a route `not ready`, with these exceptions.") +
-		codes("**Ready with limits:**", func(e Entry) bool { return e.Failover == ReadyWithLimits }) +
-		codes("**No effect:**", func(e Entry) bool { return e.Failover == "" }) +
-		codes("**No effect if listed in `route.readiness.ignore`:**", func(e Entry) bool { return e.Ignorable }) +
-		codes("**Left to the own checks of a promote, which otherwise warns:**",
-			func(e Entry) bool { return e.OnPromote == PromoteWarns })
+	return strings.Join(lines, "\n") + "\n"
 }
 
 // paragraph wraps text at 120 columns, but not inside a code span or a link.

@@ -2,6 +2,7 @@ package status
 
 import (
 	_ "embed"
+	"slices"
 	"sync"
 
 	"go.yaml.in/yaml/v3"
@@ -13,16 +14,24 @@ type Type string
 // Type returns the condition of which the code is a reason.
 func (c Code) Type() Type { return c.Entry().Type }
 
+// Ignorable reports whether route.readiness.ignore may name the condition.
+func (t Type) Ignorable() bool {
+	return slices.ContainsFunc(Catalogue(), func(e Entry) bool { return e.Type == t && e.Ignorable })
+}
+
 // TypeEntry describes a condition. Its texts are whole sentences in Markdown.
 type TypeEntry struct {
 	Name    Type   `yaml:"name"`
 	Summary string `yaml:"summary"`
 	Action  string `yaml:"action"` // what the operator must do
+	// OfTopics is true for an ignorable condition whose subjects are all topics or partitions.
+	OfTopics bool `yaml:"of_topics"`
 }
 
 // Chapter is a part of the runbook.
 type Chapter struct {
 	Title      string      `yaml:"title"`
+	Intro      string      `yaml:"intro"` // optional
 	Conditions []TypeEntry `yaml:"conditions"`
 }
 

@@ -43,6 +43,8 @@ type Status struct {
 	// dataPath has the conditions that may keep the route or a topic from being caught up, apart from those of partitions.
 	dataPath []Condition
 	proofs
+	// clusters has the names of the clusters, for the texts of an obstacle.
+	clusters cmdline.Scope
 }
 
 // Route is the verdict on a route, with its totals.
@@ -92,6 +94,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	reachedBy := facts.sourceReachedBy(now)
 	dataPath, sync, sourceReadAt := facts.conditions(now, reachedBy != "")
 	result := &Status{Origins: facts.Origins, SourceReachedBy: reachedBy, dataPath: dataPath}
+	result.clusters = cmdline.Scope{Source: facts.SourceName, Target: facts.TargetName}
 	all := slices.Concat(dataPath, sync)
 	ofWorker := make(map[string][]Condition, len(facts.Reports))
 	ofRoute := ofWholeRoute(dataPath)
@@ -293,7 +296,7 @@ func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Con
 		}
 	}
 	dataPath = slices.Concat(dataPath, source, f.Topics.Current(sourceReadAt, TopicsUnknown))
-	sync = slices.Concat(f.Groups.Current(sourceReadAt, GroupsUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
+	sync = slices.Concat(f.Groups.Current(sourceReadAt, InventoryUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
 	if f.Schemas != nil {
 		sync = append(sync, f.Schemas.Current(sourceReadAt, SchemasNotCompared)...)
 	}
@@ -555,7 +558,7 @@ func (s *Status) Obstacle(topic string) (obstacle Condition, found bool) {
 			relevant = append(relevant, PartitionUnknown.OfPartition(p.Source(), "its lag has not been measured"))
 		}
 	}
-	relevant = Group(relevant, cmdline.Scope{}, time.Time{})
+	relevant = Group(relevant, s.clusters, time.Time{})
 	if c := first(withoutConsequences(relevant, withoutSubjects(relevant)), concernsRecords); c != nil {
 		return *c, true
 	}

@@ -89,7 +89,7 @@ func (o outage) run(t *testing.T, fail func(*kafkatest.Proxy)) {
 	require.Regexp(t, `(?m)^causeway_conditions\{code="`+string(cause.Code)+`",.*\} 1$`, body)
 	result := api.CLI("status")
 	require.Equal(t, 1, result.Code, result)
-	require.Contains(t, result.Stdout, cause.Code.Entry().Summary)
+	require.Contains(t, result.Stdout, "unreachable")
 	api.Require(http.StatusServiceUnavailable, http.MethodGet, "/readyz", "")
 	for _, topic := range []string{"", c.topic} {
 		response := api.Get("/api/v1/wait?timeout=300ms&topic=" + topic)

@@ -38,7 +38,7 @@ func (p *process) agreeOnBlockers(want ...status.Code) {
 
 func TestStatusAndDryRunAgreeOnTheBlockersOfAFailover(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.route = `readiness: {ignore: ["topic_not_moved:local"]}`
+		w.route = `readiness: {ignore: ["dependency_not_mirrored:local"]}`
 		m, g := w.withGateway()
 		m.agreeOnBlockers()
 

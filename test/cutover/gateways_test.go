@@ -557,7 +557,7 @@ func TestPromoteFindsClientsOfAnotherRoute(t *testing.T) {
 
 func TestRouteIsNotReadyIfClientsWouldBlockAFailover(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.route = `readiness: {ignore: ["topic_not_moved:local"]}`
+		w.route = `readiness: {ignore: ["dependency_not_mirrored:local"]}`
 		m, g := w.withGateway()
 		w.a.consume("orders", 3)
 		m.awaitProblems()

@@ -28,7 +28,7 @@ const (
 )
 
 // streamsReadiness makes a route ready although its group is a Kafka Streams application.
-const streamsReadiness = "readiness: {ignore: [stateful_application, outputs_unknown]}"
+const streamsReadiness = "readiness: {ignore: [application_state]}"
 
 // process lets the group read up to n records, and purges them as Kafka Streams does. If the group has read all records,
 // it commits the log end offset, which follows the transaction marker.

@@ -132,7 +132,7 @@ func runRunbook(t *testing.T, api harness.API, topic string) {
 	for _, m := range regexp.MustCompile("`(causeway (?:partitions|topics|workers|routes) list[^`]*)`").FindAllStringSubmatch(runbook.Text, -1) {
 		lines = append(lines, m[1])
 	}
-	require.Greater(t, len(lines), 15)
+	require.Greater(t, len(lines), 8)
 	for _, line := range lines {
 		out := runbook.Try(line).OK(t)
 		if strings.HasPrefix(line, "curl ") {

@@ -18,7 +18,7 @@ const metricsHead = "# Metrics\n\n" +
 	"[Monitor a mirror](../guides/monitoring.md) describes scraping, the alerts and the dashboard.\n\n" +
 	"Every metric also has the label `route`, with the name that `--route` takes. After a failback, the series of the\n" +
 	"[reverse direction](../guides/routes.md#directions) also have `direction=\"reverse\"`, so join on both labels. A direction\n" +
-	"without topics exports nothing. The label `direction` of `causeway_gateway_bytes_total` is unrelated.\n" +
+	"without topics exports only its past events. The label `direction` of `causeway_gateway_bytes_total` is unrelated.\n" +
 	"Metrics of a whole process have the route `default`, or else the deployment's name.\n"
 
 // metricSection is a section of the reference.
@@ -33,7 +33,9 @@ var metricSections = []metricSection{
 	{
 		title: "Status", prefixes: "route_(healthy|failover|paused|degraded)|conditions|recovery_point|halted",
 		intro: "These metrics agree with `causeway status`. Several processes export them, also without a leader, so aggregate them with\n" +
-			"`min` or `max` by route. A separate worker exports no verdict. The runbook lists the [codes](runbook.md#codes).",
+			"`min` or `max` by route. A separate worker exports no verdict. In `causeway_conditions`, `condition` is one of\n" +
+			"the stable names of the [runbook](runbook.md), `code` is its reason, which can change, and `failover` is the best readiness\n" +
+			"that the condition allows. It is empty if the condition has no effect on a failover.",
 	},
 	{
 		title: "Replication",

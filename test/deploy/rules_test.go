@@ -77,28 +77,16 @@ func TestRulesUseDocumentedMetrics(t *testing.T) {
 			for _, kind := range u.labels["type"] {
 				require.Contains(t, events.Types(), events.Type(kind), r.Alert)
 			}
-			for _, code := range u.labels["code"] {
-				require.EqualValues(t, code, status.Code(code).Entry().Code, r.Alert)
+			for _, name := range u.labels["condition"] {
+				known := slices.ContainsFunc(status.Types(), func(e status.TypeEntry) bool { return string(e.Name) == name })
+				require.True(t, known, "%s selects the unknown condition %s", r.Alert, name)
 			}
+			require.Empty(t, u.labels["code"], "%s selects a reason, which is not an interface", r.Alert)
 		}
 	}
 }
 
-// The alert names a code as the reason, so it must leave out exactly the codes that have no effect on a failover.
-func TestFailoverAlertIgnoresTheCodesWithoutAnEffect(t *testing.T) {
-	t.Parallel()
-	var want []string
-	for _, e := range status.Catalogue() {
-		if e.Severity == status.Info && e.Failover == "" {
-			want = append(want, string(e.Code))
-		}
-	}
-	all := alerts(t)
-	used, _ := uses(all[slices.IndexFunc(all, func(r rule) bool { return r.Alert == "CausewayFailoverNotReady" })].Expr)
-	require.ElementsMatch(t, want, used[0].labels["code"])
-}
-
-// Every alert must fire in a rule test and have a runbook section. It must link to that section or to that of its code.
+// Every alert must fire in a rule test and have a runbook section. It must link to that section or to that of its condition.
 func TestEveryAlertIsTestedAndInTheRunbook(t *testing.T) {
 	t.Parallel()
 	tests := read(t, "deploy/prometheus/alerts_test.yaml")
@@ -107,7 +95,7 @@ func TestEveryAlertIsTestedAndInTheRunbook(t *testing.T) {
 		names = append(names, r.Alert)
 		require.Contains(t, tests, `{labels: '{alertname="`+r.Alert+`"`, "%s fires in no test", r.Alert)
 		own := strings.ToLower(r.Alert)
-		links := []string{runbookURL + own, runbookURL + "{{ $labels.code }}", runbookURL + `{{ or $labels.code "` + own + `" }}`}
+		links := []string{runbookURL + own, runbookURL + "{{ $labels.condition }}", runbookURL + `{{ or $labels.condition "` + own + `" }}`}
 		require.Contains(t, links, r.Annotations["runbook_url"])
 	}
 	for _, m := range regexp.MustCompile(`(?m)^### (Causeway\w+)$`).FindAllStringSubmatch(read(t, "docs/reference/runbook.md"), -1) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -221,7 +222,8 @@ func (p *mirrorProcess) checkReadyz(want verdicts) error {
 // checkSummaries requires that a text for people names each fault with the words of the catalogue.
 func checkSummaries(text string, want verdicts) error {
 	for _, code := range want {
-		if !isHealthy(code) && !strings.Contains(text, code.Entry().Summary) {
+		summary := regexp.QuoteMeta(code.Entry().Text().For("NAME", "NAME").Summary)
+		if !isHealthy(code) && !regexp.MustCompile(strings.ReplaceAll(summary, "NAME", `\S+`)).MatchString(text) {
 			return fmt.Errorf("%q does not name %s", text, code)
 		}
 	}
@@ -279,18 +281,18 @@ func gauge(on bool) float64 {
 	return 0
 }
 
-// checkAlerts requires a firing alert with the code of each fault. A healthy route has no firing alert, and no pending
-// alert with a code. Other alerts may be pending, because they average over minutes.
+// checkAlerts requires a firing alert with the condition of each fault. A healthy route has no firing alert, and no pending
+// alert with a condition. Other alerts may be pending, because they average over minutes.
 func (d *mirrorDeployment) checkAlerts(t *testing.T, want verdicts) (err error) {
 	t.Helper()
 	active := func(labels string) map[string]float64 {
-		return d.prometheus.query(t, fmt.Sprintf(`ALERTS{alertstate="firing", %s} or ALERTS{code!="", %[1]s}`, labels), "", "alertname")
+		return d.prometheus.query(t, fmt.Sprintf(`ALERTS{alertstate="firing", %s} or ALERTS{condition!="", %[1]s}`, labels), "", "alertname")
 	}
 	if all := active(""); want.healthy() && len(all) > 0 {
 		return fmt.Errorf("the alerts %v are active", all)
 	}
 	for name, code := range want {
-		all, firing := active(fmt.Sprintf("route=%q", name)), active(fmt.Sprintf(`route=%q, code=%q, alertstate="firing"`, name, code))
+		all, firing := active(fmt.Sprintf("route=%q", name)), active(fmt.Sprintf(`route=%q, condition=%q, alertstate="firing"`, name, code.Type()))
 		if isHealthy(code) && len(all) > 0 || !isHealthy(code) && len(firing) == 0 {
 			err = errors.Join(err, fmt.Errorf("route %s has the pending or firing alerts %v, and should fire %q", name, all, code))
 		}

@@ -87,7 +87,7 @@ func (p *prometheus) run(ctx context.Context) {
 }
 
 // awaitAlerts waits for two rounds, and then until each pending critical alert has fired or ended. It returns the
-// critical alerts that have started to fire since the previous call, each as its name and its code.
+// critical alerts that have started to fire since the previous call, each as its name and its condition.
 func (p *prometheus) awaitAlerts() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -204,7 +204,7 @@ func (p *prometheus) evaluateLocked(ctx context.Context, r *rule, now time.Time)
 			state = "pending"
 			p.pending = p.pending || critical
 		case critical:
-			name := strings.TrimSpace(r.Alert + " " + sample.Metric.Get("code"))
+			name := strings.TrimSpace(r.Alert + " " + sample.Metric.Get("condition"))
 			p.firing = append(p.firing, name)
 			if overdue < interval {
 				p.fired = append(p.fired, name)

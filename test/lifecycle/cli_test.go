@@ -1168,7 +1168,8 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	position := resetPosition.FindStringSubmatch(text)
 	if r.intent == reset {
 		r.position = "earliest"
-		if position != nil {
+		// The offset at which a log has diverged applies only to the partition that the message names.
+		if position != nil && (c.Code != "source_diverged" || len(c.Subjects) == 1) {
 			r.position = position[1]
 		}
 	}

@@ -78,8 +78,8 @@ func (w *world) configKeys(patterns []string) []configKey {
 		{"acls", "route.sync.acls.enabled", true},
 		{"sync-existing", "route.sync.configs.existing_topics", true},
 		// A franz-go member stores its ID as the metadata of its offsets, and does not need it again.
-		{"gateway", "route.readiness.ignore", []string{"offset_metadata_dropped"}},
-		{"processor", "route.readiness.ignore", []string{"stateful_application"}},
+		{"gateway", "route.readiness.ignore", []string{"application_state"}},
+		{"processor", "route.readiness.ignore", []string{"application_state"}},
 		{"processor", "route.sync.groups.outputs." + processor, []string{".*t2"}},
 
 		{"start-target", "route.start", "target"},

@@ -154,7 +154,7 @@
 //     repeat each change of a topic on the standby.
 //   - route.start with a point in time, which a duration also yields; `target` with the records of another mirror; and
 //     `latest` with a replaced cluster b. In the last two cases, the oracle cannot know where the route starts.
-//   - route.readiness.ignore, apart from two codes. It turns off the verdicts that the test checks.
+//   - route.readiness.ignore, apart from application_state. It turns off the verdicts that the test checks.
 //   - route.sync.schemas. Every subject belongs to a topic of the route, or is referenced by such a subject.
 //   - worker.spill. A killed process shares the test's file system, so it would still change its files.
 //   - route.limits, the limits of a topic, worker.max_request_size and worker.memory. The scenarios write too little to reach

@@ -21,7 +21,7 @@ func TestCutoversNameTheConnectorsThatUseTheClusterThatIsLeft(t *testing.T) {
 			value := fmt.Appendf(nil, `{"properties":{"%s.bootstrap.servers":%q,"password":"hunter2"}}`, name, address)
 			d.a.Send(&kgo.Record{Topic: "etl-configs", Key: []byte("connector-" + name), Value: value})
 		}
-		flags := "--topics etl-configs" + d.config("route: {readiness: {ignore: ['connector_uses_source:ignored']}}")
+		flags := "--topics etl-configs" + d.config("route: {readiness: {ignore: ['application_state:ignored']}}")
 		d.start(flags).run("wait")
 
 		requireNamed := func(line, named, other string) {

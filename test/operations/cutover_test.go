@@ -230,7 +230,7 @@ func TestPromoteChecksTheTopicsOfAnApplication(t *testing.T) {
 		"only the input":      {routeOf("ab", "orders, audit", sync), "promote --topics orders", "application_split"},
 		"only the output":     {routeOf("ab", "orders, audit", sync), "promote --topics audit", "application_split"},
 		"output not mirrored": {routeOf("ab", "orders", sync), "promote", "outputs_not_mirrored"},
-		"ignored":             {routeOf("ab", "orders", sync, "readiness: {ignore: [outputs_not_mirrored]}"), "promote", ""},
+		"ignored":             {routeOf("ab", "orders", sync, "readiness: {ignore: [dependency_not_mirrored]}"), "promote", ""},
 	}, func(t *testing.T, d *deployment, row row) {
 		d.startSites(row.route)
 		d.a.Commit("billing", "orders", 0, 0)

@@ -54,7 +54,7 @@ func TestC28FailureIsReportedWithin30Seconds(t *testing.T) {
 		var verdict struct{ Route status.Route }
 		require.NoError(t, json.Unmarshal([]byte(d.get("/api/v1/status").Body), &verdict))
 		require.Contains(t, []status.State{status.StateDegraded, status.StateHalted}, verdict.Route.State)
-		d.awaitNotReady(row.want.Entry().Summary)
+		d.awaitNotReady(row.want.Entry().Text().For("source", "target").Summary)
 		require.LessOrEqual(t, time.Since(failed), 30*time.Second)
 	})
 }

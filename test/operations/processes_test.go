@@ -227,7 +227,7 @@ func TestProcessWithAWrongAddressNeverStarts(t *testing.T) {
 		correct.awaitProbe("/startupz")
 		correct.awaitProbe("/readyz")
 		for code, p := range misconfigured {
-			p.requireNotReady(code.Entry().Summary)
+			p.requireNotReady(code.Entry().Text().For("source", "target").Summary)
 			p.requireNotReady(unreachable)
 			// This probe never fails again once it has succeeded.
 			require.Equal(t, http.StatusServiceUnavailable, p.get("/startupz").Status, code)

@@ -473,7 +473,7 @@ check("routes: a failed route links to its runbook entry", ROUTES, "", async (pa
   await withToken(page);
   await page.locator(".map .label.bad").waitFor();
   await page.locator("tbody tr", { hasText: "cannot start" }).getByRole("link", { name: "Runbook" }).click();
-  await page.locator("h3:focus", { hasText: "route_failed" }).waitFor();
+  await page.locator("h3:focus", { hasText: "misconfigured" }).waitFor();
   await page.locator(".health.bad", { hasText: "cannot start" }).waitFor();
   await see(page, "--route broken");
   await nav(page, "Routes");
@@ -497,7 +497,7 @@ check("routes: the configuration needs the token", ROUTES, "config", async (page
 
 check("a halted partition links to the runbook", UNHEALTHY, "overview", async (page) => {
   await page.locator(".incident").getByRole("link", { name: "Runbook" }).click();
-  await page.locator("h3:focus", { hasText: "record_too_large" }).waitFor();
+  await page.locator("h3:focus", { hasText: "partition_halted" }).waitFor();
   assert.doesNotMatch(await page.locator(".runbook").textContent(), /\*\*|\]\(|\|-|&\w+;/, "Markdown that was not rendered");
   const links = (await page.locator(".runbook small").allTextContents()).filter((text) => !text.includes("://"));
   assert.ok(links.length > 0);

@@ -13,7 +13,7 @@ export const topologies = {
 
 /** Returns the fields of a route that has one problem. */
 export const problem = (state, code, severity, summary, scope = "route") => ({
-  healthy: false, caught_up: false, failover: "not ready", state, summary, conditions: [{ code, severity, scope, summary, message: "" }],
+  healthy: false, caught_up: false, failover: "not ready", state, summary, conditions: [{ condition: code, code, severity, scope, summary, message: "" }],
 });
 
 // The problems of some routes, by index. All other routes are healthy.

@@ -24,7 +24,7 @@ func TestCheckRunsTheRulesOfTheStatus(t *testing.T) {
 		return all
 	}
 	require.Equal(t, []status.Code{status.PartitionCountsDiffer}, codes("", nil))
-	require.Empty(t, codes("  readiness: {ignore: [partition_counts_differ]}\n", nil))
+	require.Empty(t, codes("  readiness: {ignore: [config_differs]}\n", nil))
 	require.Empty(t, codes("  delivery: at-least-once\n", nil), "a copy-only topic has no readiness")
 
 	reported := []status.Condition{{Code: status.KeysDiffer, Failover: status.NotReady}, {Code: status.Throttled}}

@@ -22,14 +22,14 @@ const (
 		" != causeway_route_failover_ready" + ofRoute + "))"
 
 	// conditions omits the processes without a verdict, as the alerts do. A worker alone has only a partial view.
-	conditions = "max by (route, direction, severity, code) (causeway_conditions" + ofRoute +
+	conditions = "max by (route, direction, severity, condition, code) (causeway_conditions" + ofRoute +
 		" and on (instance, route, direction) causeway_route_healthy" + ofRoute + ")"
 
 	// partitionLag uses the leader's measurement for a partition that no worker reports. A route has no lag while its
 	// source is unreachable, because the last known log end offsets would show it as caught up.
 	partitionLag = "(max by (route, direction, topic, partition) (causeway_lag_records" + ofTopic + ")" +
 		" or max by (route, direction, topic, partition) (causeway_controller_lag_records" + ofTopic + "))" +
-		` unless on (route, direction) causeway_conditions{code="source_unreachable"}`
+		` unless on (route, direction) causeway_conditions{condition="source_unreachable"}`
 
 	topicLegend = "{{topic}} ({{route}})" // a topic has only one direction at a time
 )
@@ -101,10 +101,10 @@ func lag() row {
 func causes() row {
 	return row{"Why?", []panel{
 		list("Conditions", "subjects",
-			"Each code links to its entry in the runbook. `causeway status` shows the subjects and the messages.",
-			conditions).OverrideByName("code", runbookLink()).Span(12),
+			"Each condition links to the runbook. The code is its reason. `causeway status` shows the details.",
+			conditions).OverrideByName("condition", runbookLink()).Span(12),
 		graph("Conditions over time", "short", "The number of topics, partitions or groups that each condition concerns.",
-			query("{{code}} ({{route}}) {{direction}}", conditions)).NoValue(noneReported).Span(12),
+			query("{{condition}}: {{code}} ({{route}}) {{direction}}", conditions)).NoValue(noneReported).Span(12),
 		graph("Kafka errors per second", "short", "Failed fetches and unacknowledged batches. LINK is a connection failure.",
 			query("source: {{error}} ({{route}}) {{direction}}", rate("route, direction, error", "causeway_fetch_errors_total"+ofProcess)),
 			query("target: {{error}} ({{route}}) {{direction}}", rate("route, direction, error", "causeway_produce_errors_total"+ofProcess)),

@@ -20,41 +20,25 @@ export type Configuration = operations["getConfig"]["responses"][200]["content"]
 /** A page of a list. All lists have the same fields. */
 export type List<T> = Omit<Schemas["TopicList"], "items"> & { items: T[] };
 
-/** The codes and alerts that the UI names. A test checks that each has a runbook entry. The server also sends other codes. */
+/** The conditions and alerts that the UI names. A test checks that each has a runbook entry. The server also sends others. */
 export type Code =
   | "CausewayDataAtRisk"
   | "CausewayRecordsLost"
-  | "certificate_expiring"
-  | "config_conflict"
   | "cutover_in_progress"
   | "failed_over"
-  | "foreign_writer"
-  | "group_sync_failed"
+  | "maintenance_needed"
+  | "misconfigured"
+  | "open_transaction"
   | "partition_halted"
   | "promoted"
-  | "topic_pattern_suspicious"
-  | "routes_unknown"
-  | "schema_conflict"
+  | "records_lost"
   | "schema_differs"
-  | "schema_import_changed"
-  | "schema_import_failed"
-  | "schema_not_selected"
-  | "schema_relocated"
-  | "source_broker_unreachable"
-  | "source_diverged"
-  | "source_partition_offline"
-  | "source_registry_unreachable"
-  | "source_topic_deleted"
-  | "source_topic_recreated"
-  | "source_truncated"
+  | "schemas_not_synced"
   | "source_unreachable"
-  | "source_written_after_cutover"
-  | "spill_failed"
+  | "state_unavailable"
+  | "stranded_records"
   | "sync_failed"
-  | "target_lost_records"
-  | "target_registry_unreachable"
-  | "transaction_stalled"
-  | "worker_suspended";
+  | "topic_not_mirrored";
 
 /** An error response from the server, or a request that got no response from it (status 0). */
 export class ApiError extends Error {

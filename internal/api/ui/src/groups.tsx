@@ -28,7 +28,7 @@ const since = (time: string | undefined): string => (time === undefined ? "–" 
 function StateCell({ of }: { of: Result }): JSX.Element {
   return (
     <td data-label="State" class="whole">
-      <Badge state={of.state} /> {of.state === "failed" && <RunbookLink code="group_sync_failed" />}
+      <Badge state={of.state} /> {of.state === "failed" && <RunbookLink code="sync_failed" />}
       {of.reason && <small class="reason">{of.reason}</small>}
     </td>
   );

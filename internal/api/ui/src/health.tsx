@@ -28,10 +28,10 @@ export const summaryOf = (r: Route): string => r.summary || (r.healthy ? `health
 
 const has = (r: Route, code: Code): boolean => r.conditions.some((c) => c.code === code);
 
-const sourceOutages: Code[] = ["source_unreachable", "source_broker_unreachable", "source_partition_offline"];
+const sourceOutages = ["source_unreachable", "source_broker_unreachable", "source_partition_offline"];
 
 /** Reports whether the route has a condition whose remedy names a failover. */
-export const sourceIsDown = (r: Route): boolean => r.conditions.some((c) => sourceOutages.includes(c.code as Code) && !c.workers);
+export const sourceIsDown = (r: Route): boolean => r.conditions.some((c) => sourceOutages.includes(c.code) && !c.workers);
 
 /** One line that says what happened and what to do. It appears on every view. The children are collapsed. */
 function Banner(p: { level: Level; summary: string; remedy?: string; actions?: ComponentChildren; more?: string; children?: ComponentChildren }): JSX.Element {
@@ -80,7 +80,7 @@ export function RouteBanner({ status, prefix = "" }: { status: Status; prefix?: 
           </a>
         </>
       )}
-      <RunbookLink code={main?.code} route={r.key} />
+      <RunbookLink code={main?.condition} route={r.key} />
     </>
   );
   return (
@@ -99,7 +99,7 @@ export function DeploymentBanner({ of: { healthy, routes, problem } }: { of: Rou
     const prefix = `${unhealthy.length} of ${plural(routes.length, "route")} ${unhealthy.length === 1 ? "is" : "are"} not healthy. ${routeTitle(worst.route.key)}: `;
     return <RouteBanner status={worst} prefix={prefix} />;
   }
-  if (problem) return <Banner level="warn" summary="the list of routes may be incomplete" remedy={sentence(problem)} actions={<RunbookLink code="routes_unknown" />} />;
+  if (problem) return <Banner level="warn" summary="the list of routes may be incomplete" remedy={sentence(problem)} actions={<RunbookLink code="misconfigured" />} />;
   if (routes.length === 0) return <Banner level="warn" summary="there are no routes" remedy="Nothing is mirrored." />;
   return healthy ? <Banner level="good" summary={`all ${routes.length} routes are healthy`} /> : <Banner level="warn" summary="the deployment is not healthy" />;
 }
@@ -138,7 +138,7 @@ export function ConditionLine({ of: c, route, badge, remedy }: { of: Condition; 
           <code>{c.code}</code> {facts.filter(Boolean).join("; ")}
         </small>
       </span>
-      {remedy && <RunbookLink code={c.code} route={route} />}
+      {remedy && <RunbookLink code={c.condition} route={route} />}
     </li>
   );
 }

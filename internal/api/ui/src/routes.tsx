@@ -141,7 +141,7 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
                 <span class={"badge " + levelOf(route)}>
                   <span aria-hidden="true">{levelSymbols[levelOf(route)]}</span> {route.state}
                 </span>{" "}
-                <span class="reason">{summaryOf(route)}</span> {route.partial && <Badge state="partial view" />} <RunbookLink code={headline(route)?.code} route={r.key} />
+                <span class="reason">{summaryOf(route)}</span> {route.partial && <Badge state="partial view" />} <RunbookLink code={headline(route)?.condition} route={r.key} />
               </td>
               <td data-label="Recovery point" class="number">
                 {route.promoted ? "–" : recoveryPoint(route.recovery_point_seconds)}

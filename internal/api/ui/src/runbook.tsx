@@ -8,33 +8,33 @@ import { routeLink } from "./router";
 
 const eventCodes: Partial<Record<MirrorEvent["type"], Code>> = {
   range_skipped: "CausewayRecordsLost",
-  target_changed: "target_lost_records",
-  source_diverged: "source_diverged",
-  source_truncated: "source_truncated",
-  topic_recreated: "source_topic_recreated",
-  topic_deleted: "source_topic_deleted",
+  target_changed: "records_lost",
+  source_diverged: "records_lost",
+  source_truncated: "records_lost",
+  topic_recreated: "records_lost",
+  topic_deleted: "topic_not_mirrored",
   checkpoint_missing: "CausewayDataAtRisk",
   duplicates_possible: "CausewayDataAtRisk",
-  foreign_writer: "foreign_writer",
+  foreign_writer: "partition_halted",
   partition_halted: "partition_halted",
-  transaction_stalled: "transaction_stalled",
-  config_conflict: "config_conflict",
-  pattern_matches_nothing: "topic_pattern_suspicious",
+  transaction_stalled: "open_transaction",
+  config_conflict: "misconfigured",
+  pattern_matches_nothing: "misconfigured",
   acl_sync_failed: "sync_failed",
-  group_sync_failed: "group_sync_failed",
-  source_written_after_cutover: "source_written_after_cutover",
-  lease_lost: "worker_suspended",
+  group_sync_failed: "sync_failed",
+  source_written_after_cutover: "stranded_records",
+  lease_lost: "state_unavailable",
   disk_full: "CausewayDataAtRisk",
-  spill_failed: "spill_failed",
-  spill_corrupt: "spill_failed",
-  spill_set_aside: "spill_failed",
-  certificate_expiring: "certificate_expiring",
+  spill_failed: "maintenance_needed",
+  spill_corrupt: "maintenance_needed",
+  spill_set_aside: "maintenance_needed",
+  certificate_expiring: "maintenance_needed",
 };
 
 /** Returns the name of the runbook entry for an event, if the event is a problem that has an entry. */
 export const codeOfEvent = (e: MirrorEvent): Code | undefined => (e.severity === "info" ? undefined : eventCodes[e.type]);
 
-/** Links to the runbook entry of a code, for the given route or else the selected one. It renders nothing without a code. */
+/** Links to the runbook entry of a condition or an alert, for the given route or else the selected one. It renders nothing without a code. */
 export function RunbookLink({ code, route }: { code: string | undefined; route?: string }): JSX.Element | null {
   if (!code) return null;
   return (
@@ -83,6 +83,15 @@ function render(tokens: Token[]): ComponentChildren {
         const items = t.items.map((item) => <li>{render(item.tokens)}</li>);
         return t.ordered ? <ol>{items}</ol> : <ul>{items}</ul>;
       }
+      case "table":
+        return (
+          <table>
+            <thead>
+              <tr>{t.header.map((cell) => <th scope="col">{render(cell.tokens)}</th>)}</tr>
+            </thead>
+            <tbody>{t.rows.map((row) => <tr>{row.map((cell) => <td>{render(cell.tokens)}</td>)}</tr>)}</tbody>
+          </table>
+        );
       case "code":
         return <pre tabIndex={0}>{t.text}</pre>;
       case "codespan":

@@ -17,11 +17,11 @@ const states: Schemas["SubjectState"][] = ["conflict", "changed", "failed", "pen
 
 /** The runbook entries of the states that can need an operator. */
 const codes: Partial<Record<Subject["state"], Code>> = {
-  conflict: "schema_conflict",
-  changed: "schema_import_changed",
-  failed: "schema_import_failed",
-  not_selected: "schema_not_selected",
-  relocated: "schema_relocated",
+  conflict: "schemas_not_synced",
+  changed: "schemas_not_synced",
+  failed: "schemas_not_synced",
+  not_selected: "schema_differs",
+  relocated: "schema_differs",
   differs: "schema_differs",
 };
 
@@ -98,18 +98,18 @@ function Summary({ of: list }: { of: SubjectList }): JSX.Element {
         {list.target && <RegistryStat name="Target registry" of={list.target} />}
         {list.compared_at !== undefined && <Stat name="Compared" value={duration(list.age_seconds) + " ago"} />}
       </dl>
-      <ReadError side="source" error={list.source?.error} code="source_registry_unreachable" />
-      <ReadError side="target" error={list.target?.error} code="target_registry_unreachable" />
+      <ReadError side="source" error={list.source?.error} />
+      <ReadError side="target" error={list.target?.error} />
       {text && <p>{text}</p>}
     </>
   );
 }
 
-function ReadError({ side, error, code }: { side: string; error: string | undefined; code: Code }): JSX.Element | null {
+function ReadError({ side, error }: { side: string; error: string | undefined }): JSX.Element | null {
   if (!error) return null;
   return (
     <p class="error-text">
-      The {side} registry cannot be read: {error} <RunbookLink code={code} />
+      The {side} registry cannot be read: {error} <RunbookLink code="sync_failed" />
     </p>
   );
 }

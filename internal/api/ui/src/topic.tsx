@@ -142,7 +142,7 @@ function Row({ of: p, can, workers, shared }: { of: Partition; can: actions.Capa
         {p.target_partition !== p.partition && <small>→ {p.target_partition}</small>}
       </th>
       <td data-label="State" class="whole">
-        <Badge state={p.state} /> <RunbookLink code={p.conditions?.find((c) => c.severity !== "info")?.code} />
+        <Badge state={p.state} /> <RunbookLink code={p.conditions?.find((c) => c.severity !== "info")?.condition} />
         {reasons(p).map((text) => !shared.has(text) && <small key={text} class="reason">{text}</small>)}
         {p.held_back_records > 0 && <small class="reason">{records(p.held_back_records)} held back by an open transaction</small>}
         {p.padding && <progress aria-label={`Padding of partition ${p.partition}`} value={p.padding.reached - p.padding.from} max={p.padding.to - p.padding.from} />}
