@@ -34,7 +34,7 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 		says []string
 	}{
 		{"nothing", nil, program.OK, []string{"-helixClusterName", "-c3Port"}},
-		{"help", []string{"-help"}, program.OK, []string{"usage: causeway-controller --config causeway.yaml\n"}},
+		{"help", []string{"-help"}, program.OK, []string{"usage: causeway-controller --config causeway.yaml "}},
 		{"version", []string{"--version"}, program.OK, []string{"causeway-controller " + program.Version() + " "}},
 		{"a file without config", []string{"causeway.yaml"}, program.Usage, []string{`"causeway.yaml"`, "--config", "-help"}},
 		{"a configuration file and more", []string{"--config", "causeway.yaml", "extra"}, program.Usage, []string{"-config causeway.yaml"}},

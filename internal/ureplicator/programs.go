@@ -1,6 +1,7 @@
 package ureplicator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -67,28 +68,35 @@ func (c *command) run(ctx context.Context, args []string, stdout, stderr io.Writ
 
 // read parses the command line, which has either a YAML file or uReplicator's options. Only a file can be reloaded.
 func (c *command) read(args []string) (options.Result, error) {
-	path := c.options.YAMLFile(args)
-	if path == "" {
+	native, ok := c.options.ParseNative(args)
+	if !ok {
 		return c.options.Parse(args)
 	}
-	c.program.Reload = func() (*config.File, error) { return c.load(path) }
-	f, err := c.load(path)
+	c.program.Reload = func() (*config.File, error) { return c.load(native) }
+	f, err := c.load(native)
 	return options.Result{File: f}, err
 }
 
 // load reads a YAML configuration, and reports all errors at once. The result is never nil, because even an invalid file
 // may set the format of the error message.
-func (c *command) load(path string) (*config.File, error) {
+func (c *command) load(native options.Native) (*config.File, error) {
 	f := config.Default()
 	f.Compat.NoFlags = true
-	fileErr := f.Load(path)
-	validateRole := f.Controller.Validate
+	fileErr := f.Load(native.Config)
+
+	f.Server.Listen = cmp.Or(native.Listen, f.Server.Listen)
+	var validateRole func() error
 	if c.program.Worker {
+		f.Worker.ID = cmp.Or(native.ID, f.Worker.ID)
 		validateRole = f.ValidateWorker
+	} else {
+		f.Controller.ID = cmp.Or(native.ID, f.Controller.ID)
+		validateRole = f.Controller.Validate
 	}
+
 	invalid := errors.Join(f.ValidateRoute(), validateRole(), f.ValidateCoordination(), f.ValidateOffsets(),
 		f.Server.Validate(), f.Log.Validate())
-	return &f, config.JoinFileErrors(path, fileErr, invalid)
+	return &f, config.JoinFileErrors(native.Config, fileErr, invalid)
 }
 
 // serve runs the process until ctx ends.

@@ -104,7 +104,7 @@ func TestUsage(t *testing.T) {
 		require.Equal(t, 0, RunWorker(t.Context(), args, &out, &errs))
 		require.Empty(t, errs.String())
 		require.Contains(t, out.String(), "-worker_port")
-		require.Contains(t, out.String(), "usage: causeway-worker --config causeway.yaml\n")
+		require.Contains(t, out.String(), "usage: causeway-worker --config causeway.yaml ")
 	}
 }
 
@@ -159,6 +159,24 @@ func TestConfigurationFile(t *testing.T) {
 	require.Equal(t, 1, RunWorker(t.Context(), []string{"--config", wrong}, &out, &errs))
 	require.Equal(t, 2, strings.Count(errs.String(), "\n"), errs.String())
 	require.Contains(t, errs.String(), fmt.Sprintf("%s: coordination.cluster %q", wrong, "a/b"))
+}
+
+func TestListenAndIDOverrideTheFileAlsoAfterAReload(t *testing.T) {
+	t.Parallel()
+	args := []string{"--id", "p2", "--config", newFiles(t).write("causeway.yaml", configText), "--listen=127.0.0.1:8082"}
+	for c, idOf := range map[*command]func(*config.File, string) string{
+		workerCommand():                         (*config.File).WorkerID,
+		controllerCommand(options.Controller()): (*config.File).ControllerID,
+	} {
+		started, err := c.read(args)
+		require.NoError(t, err)
+		reloaded, err := c.program.Reload()
+		require.NoError(t, err)
+		for _, file := range []*config.File{started.File, reloaded} {
+			require.Equal(t, "p2", idOf(file, ""))
+			require.Equal(t, "127.0.0.1:8082", file.Server.Listen)
+		}
+	}
 }
 
 // Regression test: an unknown key or a malformed duration hid all other errors in the file.

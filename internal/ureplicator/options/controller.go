@@ -222,7 +222,7 @@ func routeOptions() []option {
 
 func convertController(v *values, f *config.File) (federation.Process, error) {
 	if path := v.text("config"); filepath.Ext(path) == ".yaml" || filepath.Ext(path) == ".yml" {
-		return nil, fmt.Errorf("-config %s cannot be combined with other options or arguments: %w", path, program.ErrUsage)
+		return nil, fmt.Errorf("-config %s can be combined only with --listen and --id: %w", path, program.ErrUsage)
 	}
 	if err := readConfigOption(v); err != nil {
 		return nil, err

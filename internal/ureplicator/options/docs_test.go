@@ -27,6 +27,6 @@ func TestEveryOptionIsDocumented(t *testing.T) {
 			}
 		}
 		require.Equal(t, known, testkit.DocumentedOptions(t, "../../../docs/reference/ureplicator.md", "Options of the "+role, "zookeeper.connect"), role)
-		require.Contains(t, p.Usage(), "usage: causeway-"+role+" --config causeway.yaml\n", "the usage starts with the simplest form")
+		require.Contains(t, p.Usage(), "usage: causeway-"+role+" --config causeway.yaml ", "the usage starts with the simplest form")
 	}
 }

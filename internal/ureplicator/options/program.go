@@ -2,7 +2,9 @@ package options
 
 import (
 	"errors"
+	"flag"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strconv"
@@ -31,16 +33,24 @@ type Result struct {
 	Federation federation.Process // nil unless the process belongs to a federated deployment
 }
 
-// YAMLFile returns FILE if the command line is exactly --config FILE, and FILE is a YAML configuration. Otherwise it
-// returns "", and the caller passes the command line to Parse.
-func (p Program) YAMLFile(args []string) string {
-	if len(args) == 1 {
-		args = strings.SplitN(args[0], "=", 2)
+// Native is a command line without uReplicator's options.
+type Native struct {
+	Config     string // the path of a YAML configuration
+	Listen, ID string // they replace the values of the file, unless they are empty
+}
+
+// ParseNative reads a command line that has --config with a YAML file, and at most --listen and --id. If ok is false, the
+// caller passes the command line to Parse.
+func (p Program) ParseNative(args []string) (native Native, ok bool) {
+	set := flag.NewFlagSet(p.Name, flag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	set.StringVar(&native.Config, "config", "", "")
+	set.StringVar(&native.Listen, "listen", "", "")
+	set.StringVar(&native.ID, "id", "", "")
+	if set.Parse(args) != nil || set.NArg() > 0 {
+		return Native{}, false
 	}
-	if len(args) != 2 || (args[0] != "-config" && args[0] != "--config") || !p.isYAML(args[1]) {
-		return ""
-	}
-	return args[1]
+	return native, native.Config != "" && p.isYAML(native.Config)
 }
 
 // Parse converts uReplicator's options, and the files that they name. It reports all errors at once. The error wraps
@@ -65,12 +75,21 @@ func (p Program) Parse(args []string) (Result, error) {
 	return Result{File: &f, Warnings: given.warnings, Federation: process}, nil
 }
 
+// nativeUsage is the start of the help text. Its argument is the name of the program.
+const nativeUsage = `usage: %[1]s --config causeway.yaml [--listen HOST:PORT] [--id ID]
+  --config FILE       the configuration, which all processes can share (see docs/guides/zookeeper.md)
+  --listen HOST:PORT  address of the API, the metrics and the web UI; overrides server.listen
+  --id ID             unique ID of this process; overrides worker.id or controller.id
+  --version           print the version
+
+To replace a process of uReplicator, pass its options instead:
+       %[1]s [-option value]...
+`
+
 // Usage returns the help text, with one line per option.
 func (p Program) Usage() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "usage: %s --config causeway.yaml\n", p.Name)
-	b.WriteString("The configuration file is all that is needed (see docs/guides/zookeeper.md). --version prints the version.\nuReplicator's options are also accepted:\n")
-	fmt.Fprintf(&b, "       %s [-option value]...\n", p.Name)
+	fmt.Fprintf(&b, nativeUsage, p.Name)
 	for _, o := range p.options {
 		fmt.Fprintf(&b, "  -%-40s %s", o.name, o.usage)
 		if o.fallback != "" {

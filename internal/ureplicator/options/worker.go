@@ -14,7 +14,7 @@ import (
 // Worker returns the command line of uReplicator's worker, with the options that Causeway adds.
 func Worker() Program {
 	all := []option{
-		{name: "config", usage: "YAML configuration file; replaces all other options"},
+		{name: "config", usage: "YAML configuration file; replaces all these options"},
 		{
 			name:     "federated_enabled",
 			fallback: "false",
@@ -93,7 +93,7 @@ type workerReader struct {
 
 func convertWorker(v *values, f *config.File) (federation.Process, error) {
 	if v.isSet("config") {
-		return nil, fmt.Errorf("-config cannot be combined with other options or arguments: %w", program.ErrUsage)
+		return nil, fmt.Errorf("-config can be combined only with --listen and --id: %w", program.ErrUsage)
 	}
 	r := &workerReader{File: f, v: v}
 	if v.boolean("federated_enabled") {
