@@ -293,7 +293,7 @@ func (r *reverser) checkTailsQuiet(_ context.Context, try *attempt) error {
 	try.add(check.Abandoned(measured.Observation, growing))
 	for p, cut := range topicstate.Partitions(measured.Promoted) {
 		if !conclusive && cut.Missing() != 0 && !measured.Source.Empty(p.Topic) {
-			return errWatching
+			return stillWatching(try)
 		}
 	}
 	return nil

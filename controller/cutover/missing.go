@@ -13,12 +13,12 @@ import (
 const (
 	beforeStart   = "records before the start position"
 	filtered      = "any filtered records"
-	expired       = "any old records that the target no longer retains"
+	expired       = "any old records that have expired in the copy"
 	acceptedGaps  = "accepted gaps"
 	differentKeys = "keys that may differ"
 	cleanedKeys   = "any differences that compaction has hidden"
-	unattributed  = "any duplicates or records of other producers on the target"
-	outlived      = "any old records that only the target retains"
+	unattributed  = "any duplicates or records of other producers in the copy"
+	outlived      = "any old records that only the copy retains"
 	uncompared    = "the last records of idle partitions that could not be compared"
 	withoutCopy   = "topics without a copy" // only in Totals.NotCounted
 )

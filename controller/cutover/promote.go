@@ -156,8 +156,10 @@ func (d *drainer) drainStep() step {
 	}
 }
 
-// errWatching means that a step has not observed the source for long enough.
-const errWatching plan.ProgressError = "checking that the source topics have stopped growing"
+// stillWatching returns the error of a step that has not observed the source for long enough.
+func stillWatching(try *attempt) error {
+	return plan.ProgressError("checking that the topics on " + try.data.Source + " have stopped growing")
+}
 
 // checkQuiet waits until the source has not grown for the quiet period, and has no open transaction. The producers may
 // still run during the dry run, which therefore only refuses a transaction that does not end.
@@ -172,7 +174,7 @@ func (d *drainer) checkQuiet(ctx context.Context, try *attempt) error {
 	// The producers come first, because they are the cause of the other findings.
 	try.found = append(check.Quiet(observed, growing), try.found...)
 	if !conclusive {
-		return errWatching
+		return stillWatching(try)
 	}
 	return nil
 }

@@ -233,7 +233,7 @@ func (c *routeChecker) otherWriters(ctx context.Context, observed *observe.Obser
 // because the workers write too.
 func (c *copyChecker) awaitProducers(_ context.Context, try *attempt) error {
 	if time.Since(try.Since) < c.quiet {
-		return plan.ProgressError("checking that no producer writes to the target topics")
+		return plan.ProgressError("checking that no producer writes to the topics on " + try.data.Target)
 	}
 	return nil
 }

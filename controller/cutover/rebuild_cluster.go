@@ -56,5 +56,5 @@ func (r *copyReplacer) bindNewTarget(ctx context.Context, try *attempt) error {
 	if err := r.assignment.Rebind(ctx); err != nil {
 		return err
 	}
-	return plan.ProgressError("connecting to the cluster that has replaced the target")
+	return plan.ProgressError("connecting to the cluster that has replaced " + try.data.Target)
 }

@@ -148,7 +148,7 @@ const (
 )
 
 // ErrNotRead is the error of the source in an observation with TargetOnly.
-var ErrNotRead = errors.New("the source cluster was unreachable when the failover started")
+var ErrNotRead = errors.New("the cluster was unreachable when the failover started")
 
 // All reads the workers, the checkpoints and the clusters, in that order. A checkpoint beyond a log end offset is
 // therefore never the result of a race.

@@ -35,7 +35,8 @@ func TestReadmeCommands(t *testing.T) {
 	s.WriteFile("client.properties", "security.protocol=PLAINTEXT\n")
 	s.Run(mirror.Replace("causeway run", "causeway check --source-config client.properties --target-config client.properties"))
 
-	file := fmt.Sprintf("route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders, payments.eu]}}\n", source, target)
+	file := fmt.Sprintf("route: {source: {name: sjc1, bootstrap: [%q]}, target: {name: dca1, bootstrap: [%q]}, "+
+		"topics: {include: [orders, payments.eu]}}\n", source, target)
 	s.WriteFile("causeway.yaml", file)
 	s.Run(openDocument(t, "guides/troubleshooting.md").Block("intro")...)
 	s.Run(openDocument(t, "guides/troubleshooting.md").Block("verify")...)

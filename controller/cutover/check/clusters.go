@@ -30,7 +30,7 @@ func targetMismatch(stored offsets.Route, id string) string {
 	if stored.TargetCluster == "" || stored.TargetCluster == id {
 		return ""
 	}
-	return "the target's address leads to cluster " + id + ", but the route has written to cluster " + stored.TargetCluster
+	return "its address leads to the cluster ID " + id + ", but the route has written to " + stored.TargetCluster
 }
 
 // Reachable checks that both clusters are reachable.
