@@ -2,8 +2,8 @@ package fetcher
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// linkLabel is the error label for connection failures. The other label values are Kafka error names.
-const linkLabel = "LINK"
+// linkLabel is the error label for connection failures, as Kafka's clients name them.
+const linkLabel = "NETWORK_EXCEPTION"
 
 type metrics struct {
 	reg    prometheus.Registerer
@@ -15,8 +15,9 @@ func newMetrics(reg prometheus.Registerer, routeName string) *metrics {
 	m := &metrics{
 		reg: reg,
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name:        "causeway_fetch_errors_total",
-			Help:        "Fetch errors by Kafka error name. LINK is a connection failure. Absent until the first error.",
+			Name: "causeway_fetch_errors_total",
+			Help: "Fetch errors by Kafka error name. NETWORK_EXCEPTION is a connection failure. " +
+				"Absent until the first error.",
 			ConstLabels: prometheus.Labels{"route": routeName},
 		}, []string{"error"}),
 	}

@@ -61,7 +61,7 @@ func TestLostMarkerIsSentAgainOnlyAfterTheLogIsIdleAndReplicated(t *testing.T) {
 	t.Parallel()
 	r, first := newAlignedRig(t)
 	lostAt := r.clock
-	r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "LINK"))
+	r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "NETWORK_EXCEPTION"))
 	unreplicated := scanned(1, 2)
 	unreplicated.LogEnd = 3
 	for range 4 {
@@ -106,7 +106,7 @@ func TestSurplusMarkerShiftsOnlyTheRecordsBeforeTheNextHole(t *testing.T) {
 func TestRecordOfAnotherProducerIsNotTakenForAMarker(t *testing.T) {
 	t.Parallel()
 	r, _ := newAlignedRig(t)
-	r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "LINK"))
+	r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "NETWORK_EXCEPTION"))
 	r.respond(scanned(1, 3))
 	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
 	r.take(2, 3)
@@ -187,7 +187,7 @@ func TestWaitForLateMarkersIsAFailureOnlyIfRequestsKeepFailing(t *testing.T) {
 	r, _ := newAlignedRig(t)
 	failing := func() bool { return status.Has(r.lane.Status().Conditions, status.TargetFailing) }
 	loseMarker := func() {
-		r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "LINK"))
+		r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "NETWORK_EXCEPTION"))
 		r.respond(scanned(1, 2))
 		r.feed(4, batchSpec{base: 3, numbers: []int{3}}) // a lane that keeps failing frees its batches
 		r.takeMarkers(0)
@@ -214,7 +214,7 @@ func TestDrainWithPreservedOffsetsResendsBatchesThatNeedNoMarkers(t *testing.T) 
 		r.take(2, 4)
 		r.feed(6)
 		drained := r.lane.close()
-		r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "LINK"))
+		r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "NETWORK_EXCEPTION"))
 		r.fail(route.Ambiguous)
 		requireOpen(t, drained)
 

@@ -290,7 +290,7 @@ func (o *owner) disconnect() {
 	o.conn.alive, o.conn.died = false, o.stream.now()
 	o.conn = nil
 	for len(o.inFlight) > 0 {
-		o.handleResponse(response{base: route.NoOffset, f: partitionError(route.Ambiguous, "LINK")})
+		o.handleResponse(response{base: route.NoOffset, f: partitionError(route.Ambiguous, "NETWORK_EXCEPTION")})
 	}
 }
 

@@ -52,7 +52,7 @@ func classify(err error) *route.PartitionError {
 func classifyLinkError(f *route.PartitionError, err error) *route.PartitionError {
 	var auth *cluster.AuthenticationError
 	f.Class = route.Ambiguous
-	f.Code = "LINK"
+	f.Code = "NETWORK_EXCEPTION"
 	if errors.As(err, &auth) {
 		f.Class = route.Unreachable
 		f.Code = "AUTHENTICATION"

@@ -48,8 +48,8 @@ func TestQuotaIsReportedAsThrottlingAndNotAsAnOutage(t *testing.T) {
 					throttled := r.counter("causeway_throttle_seconds_total", side) > 0
 					return throttled && s.Throttled != "" && s.Acked > 0, s
 				})
-				require.Zero(t, r.counter("causeway_fetch_errors_total", "LINK"))
-				require.Zero(t, r.counter("causeway_produce_errors_total", "LINK"))
+				require.Zero(t, r.counter("causeway_fetch_errors_total", "NETWORK_EXCEPTION"))
+				require.Zero(t, r.counter("causeway_produce_errors_total", "NETWORK_EXCEPTION"))
 			})
 		})
 	}

@@ -105,7 +105,7 @@ func causes() row {
 			conditions).OverrideByName("condition", runbookLink()).Span(12),
 		graph("Conditions over time", "short", "The number of topics, partitions or groups that each condition concerns.",
 			query("{{condition}}: {{code}} ({{route}}) {{direction}}", conditions)).NoValue(noneReported).Span(12),
-		graph("Kafka errors per second", "short", "Failed fetches and unacknowledged batches. LINK is a connection failure.",
+		graph("Kafka errors per second", "short", "Failed fetches and unacknowledged batches. NETWORK_EXCEPTION is a connection failure.",
 			query("source: {{error}} ({{route}}) {{direction}}", rate("route, direction, error", "causeway_fetch_errors_total"+ofProcess)),
 			query("target: {{error}} ({{route}}) {{direction}}", rate("route, direction, error", "causeway_produce_errors_total"+ofProcess)),
 		).NoValue(noneReported).Span(12),
