@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -234,12 +233,14 @@ func (a *agreement) conditions(excluded map[string]string) (all []status.Conditi
 	differs.Message = "compared with the leader " + a.id + ": " + strings.Join(details, "; ")
 
 	// A digest does not show which topics the other patterns select, so any topic that is not mirrored may be wanted.
-	if a.differs(route.KeyInclude) {
-		for _, topic := range slices.Sorted(maps.Keys(excluded)) {
-			if !selection.Reserved(topic) && !a.cluster.State().Excluded[topic] {
-				all = append(all,
-					status.PatternsDiffer.Of(status.ScopeTopic, topic, strconv.Quote(topic)+" is not mirrored"))
-			}
+	// The condition applies to all of these topics, but does not name them, because most of them are not wanted.
+	unmirrored := slices.DeleteFunc(slices.Sorted(maps.Keys(excluded)), func(topic string) bool {
+		return selection.Reserved(topic) || a.cluster.State().Excluded[topic]
+	})
+	for _, id := range differs.Workers {
+		if len(unmirrored) > 0 && slices.Contains(differences[id], route.KeyInclude) {
+			message := "compare " + route.KeyInclude + " of process " + id + " with that of the leader " + a.id
+			all = append(all, status.PatternsDiffer.Of(status.ScopeResource, id, message).For(unmirrored...))
 		}
 	}
 	return append(all, differs)

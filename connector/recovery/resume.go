@@ -178,7 +178,7 @@ func (d *decision) restartSource(ctx context.Context, key, reason string) error 
 	d.next.SourceTopicID = d.pair.Source.ID
 	d.sourceReplaced = true
 	d.emitWhenStored(d.event(events.TopicRecreated, events.Warning,
-		"the source topic was recreated; copying it from its first record", reason).Range(first, d.at.SourceOffset))
+		"the source topic was recreated; copying it from its first record", reason).Range(first, first))
 	return d.storeGap(ctx, offsets.Gap{Kind: offsets.GapTruncated, To: first})
 }
 

@@ -85,3 +85,12 @@ func TestRoundIsRepeatedSoonWhileAPartitionStarts(t *testing.T) {
 		require.Empty(t, r.codes())
 	})
 }
+
+func TestReverseDirectionDoesNotMissTheGroupsThatHaveNotMoved(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.restart("billing", "still-on-the-other-cluster")
+	r.deps.Route.Direction = route.Reverse
+	r.round()
+	require.NotContains(t, r.codes(), status.GroupPatternUnmatched)
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -160,8 +161,13 @@ func (r *round) emit(affected []Group) {
 	})
 }
 
-// checkPatterns finds the include patterns that select no group, and emits an event for each new one.
+// checkPatterns finds the include patterns that select no group, and emits an event for each new one. The patterns
+// describe the configured source. The source of the reverse direction has only the groups that have moved so far.
 func (r *round) checkPatterns() {
+	if r.deps.Route.Direction == route.Reverse {
+		return
+	}
+
 	names := slices.Clone(r.names)
 	for name, listed := range r.source.listing.Groups {
 		if listed.Consumes() {

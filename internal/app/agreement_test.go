@@ -352,7 +352,7 @@ func TestProcessStopsATopicThatItHasDeselectedButNotOneThatWasAddedByHand(t *tes
 	testkit.AwaitTrue(t, func() bool { return other.holdsBack("customers") })
 	d.produce("manual", "public")
 	d.requireCopy("manual")
-	leader.await(t, status.PatternsDiffer)
+	leader.await(t, status.PatternsDiffer, "p1")
 }
 
 func TestFollowerRejectsANewFilterForARunningTopic(t *testing.T) {

@@ -224,6 +224,7 @@ type mutation struct {
 	warning      string                   // what the command loses or ends; if it is set, the user must confirm the command
 	args         cobra.PositionalArgs     // if nil, argsFromUsage
 	flags        func(cmd *cobra.Command) // registers additional flags; may be nil
+	takesYes     bool                     // --yes is allowed although there is no warning, because the related commands need it
 	severalLines bool                     // the result has one line for each partition or warning
 	// do returns the result, or "" if it has printed the output itself.
 	do func(ctx context.Context, c *client.Client, args []string) (done string, err error)
@@ -237,8 +238,12 @@ func (v mutation) command() *cobra.Command {
 	var out output
 	out.flag(cmd)
 	var confirm prompt
-	if v.warning != "" {
+	if v.warning != "" || v.takesYes {
 		confirm.register(cmd)
+	}
+
+	if v.takesYes {
+		cmd.Flag("yes").Usage = "has no effect, because the command never asks for confirmation"
 	}
 
 	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {

@@ -824,8 +824,9 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 	}
 
 	cancel := mutation{
-		use:   "cancel ID",
-		short: "Cancel a cutover that has changed nothing yet",
+		use:      "cancel ID",
+		short:    "Cancel a cutover that has changed nothing yet",
+		takesYes: true,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			plan, err := c.CancelCutover(ctx, args[0])
 			return fmt.Sprintf("%s: %s", plan.ID, plan.State), err

@@ -245,7 +245,7 @@
     failback:
       remedy: >-
         Save them with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`. If the
-        applications have stayed on {source}, run `causeway cutovers undo --topics TOPIC --route ROUTE` in place of the
+        applications have stayed on {source}, run `causeway cutovers undo --route ROUTE` in place of the
         failback, which keeps the records of {source}.
     undo:
       summary: the undo deletes records that only {standby} has
