@@ -131,6 +131,31 @@ func TestRefusedCutoverHasTheCodeOfItsFirstBlocker(t *testing.T) {
 }
 
 // countingCutovers counts the measurements of the source.
+func TestCommandsNameTheRouteOnlyIfThereMayBeOthers(t *testing.T) {
+	t.Parallel()
+	blocker := finding.Finding{Commands: []string{"causeway failback --route default"}}
+	server := serverOf(t, "controller", leader{fakeAdmin{err: &finding.RefusedError{Blockers: []finding.Finding{blocker}}}}, unchanged)
+	command := func() string {
+		w := httptest.NewRecorder()
+		body := strings.NewReader(`{"kind":"promote"}`)
+		server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/cutovers?route=default", body))
+		var response ErrorResponse
+		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &response))
+		return response.Blockers[0].Commands[0]
+	}
+	require.Equal(t, "causeway failback", command())
+
+	routes := routesOf(server)
+	routes.problem = errors.New("the stored routes are unreadable")
+	require.Equal(t, blocker.Commands[0], command())
+
+	other := HostedRoute{Listed: true}
+	other.Name = "other"
+	routes.problem = nil
+	routes.hosted = append(routes.hosted, other)
+	require.Equal(t, blocker.Commands[0], command())
+}
+
 type countingCutovers struct {
 	fakeCutovers
 

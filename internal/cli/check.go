@@ -117,6 +117,7 @@ const maxConcurrentChecks = 8
 func (c *checkCommand) checkAll(ctx context.Context, file *config.File, routes []*config.Route) (*check.Report, error) {
 	reports := make([]*check.Report, len(routes))
 	running := c.runningRoutes(ctx)
+	onlyRoute := c.routes.api.route == "" && len(routes) == 1 && len(running) <= 1
 	var checks errgroup.Group
 	checks.SetLimit(maxConcurrentChecks)
 	for i, f := range routes {
@@ -129,6 +130,7 @@ func (c *checkCommand) checkAll(ctx context.Context, file *config.File, routes [
 				TransactionWait: min(3*time.Second, c.timeout/20),
 				Running:         running[routeName(f)],
 				InFile:          file.HasRoute,
+				OnlyRoute:       onlyRoute,
 			})
 			return err
 		})

@@ -26,6 +26,8 @@ type Config struct {
 	Running *Running
 	// InFile reports whether the configuration file has a route. It is nil if the file has only Route.
 	InFile func(name string) bool
+	// OnlyRoute is true if no other route is known, so that the commands in the report need no --route.
+	OnlyRoute bool
 }
 
 // checker holds the inputs and the report of one run.
@@ -38,6 +40,7 @@ type checker struct {
 	transactionWait time.Duration
 	running         *Running
 	inFile          func(name string) bool
+	onlyRoute       bool
 	limits          []status.Condition // of the readiness
 	// moved is like Running.Moved, but is also set if only the lineage records show a move.
 	moved bool
@@ -51,7 +54,13 @@ type checker struct {
 // Run runs all checks, but skips the checks of a cluster that is unreachable. If ctx interrupts a request, that is
 // listed in the report. An error means that the configuration is invalid.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	checks := &checker{file: cfg.Route, transactionWait: cfg.TransactionWait, running: cfg.Running, inFile: cfg.InFile}
+	checks := &checker{
+		file:            cfg.Route,
+		transactionWait: cfg.TransactionWait,
+		running:         cfg.Running,
+		inFile:          cfg.InFile,
+		onlyRoute:       cfg.OnlyRoute,
+	}
 	checks.moved = cfg.Running != nil && cfg.Running.Moved
 	r := cfg.Route
 	var err error

@@ -92,7 +92,10 @@ func (p *checker) syncMayCover(item status.Condition) bool {
 func (p *checker) groupConditions(conditions []status.Condition) []status.Condition {
 	ignored, _ := p.file.Readiness.Ignored() // the configuration is validated
 	conditions = slices.DeleteFunc(conditions, func(c status.Condition) bool { return status.Ignored(ignored, c) })
-	commands := cmdline.Scope{Route: p.file.RouteName().ID().Name, Source: p.file.Source.Name, Target: p.file.Target.Name}
+	commands := cmdline.Scope{Source: p.file.Source.Name, Target: p.file.Target.Name}
+	if !p.onlyRoute {
+		commands.Route = p.file.RouteName().ID().Name
+	}
 	return status.Group(conditions, commands, time.Time{})
 }
 
