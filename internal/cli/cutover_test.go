@@ -130,7 +130,7 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		return f.plan(r, f.result)
 	})
 	handle("GET /api/v1/readiness", func(http.ResponseWriter, *http.Request) any {
-		return cutover.Readiness{Failover: status.Ready, RecoveryPointRecords: 1234}
+		return cutover.Readiness{Failover: status.Ready}
 	})
 	handle("GET /api/v1/gaps", func(http.ResponseWriter, *http.Request) any {
 		if f.gaps == nil {
