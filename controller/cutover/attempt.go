@@ -25,8 +25,8 @@ type attempt struct {
 	procedure    *procedure
 	memory       *memory
 	found        finding.Set
-	discoveryErr error           // why the plan may lack a new topic
-	ignored      []status.Ignore // the items for which add turns a blocker into a warning
+	discoveryErr error          // why the plan may lack a new topic
+	policy       finding.Policy // gives the effects of found and notes
 
 	// What step.Observe and the checks have read, for the functions that follow them.
 	observed  *observe.Observation
@@ -80,10 +80,28 @@ func (s *steps) newMemory(data *planData) *memory {
 
 func (s *steps) newAttempt(at *plan.Attempt[planData], remembered *memory) *attempt {
 	try := &attempt{Attempt: at, data: &at.Plan.Data, procedure: s.procedureOf(&at.Plan.Data), memory: remembered}
-	if try.data.Kind.HasDestination() { // a rebuild must not delete records because their gap is ignored
-		try.ignored = s.ignored()
-	}
+	try.policy = try.data.policy()
+	try.policy.Ignored = s.ignored()
 	return try
+}
+
+// enter adjusts the policy to the step of a running plan.
+func (a *attempt) enter(current *step) {
+	a.policy.Procedure = cmp.Or(current.Effects, a.policy.Procedure)
+	a.policy.Stages = append(a.policy.Stages, status.StageRunning)
+	if current.Commits {
+		a.policy.Stages = append(a.policy.Stages, status.StageCommitted)
+	}
+	if time.Now().After(a.Plan.Deadline) {
+		a.policy.Stages = append(a.policy.Stages, status.StageOverdue)
+	}
+}
+
+// context returns what the findings of the attempt depend on.
+func (a *attempt) context() finding.Context {
+	in := a.data.Context()
+	in.Policy = a.policy
+	return in
 }
 
 // started is false in the dry run.
@@ -115,24 +133,18 @@ func (a *attempt) addGroups(synced *groupsync.Status, selected func(topic string
 	a.data.GroupCount = len(a.data.Groups)
 }
 
-// add records the result of a check. A planned switch reads the last stable offsets itself, and reports a stalled
-// transaction as open_transaction. The condition of the status would be a second code for the same risk.
-func (a *attempt) add(found finding.Set) {
-	if a.data.movesClients() && a.procedure.Move.Drained {
-		found = found.Without(status.TransactionStalled)
-	}
-	a.found = append(a.found, found.Ignoring(a.ignored)...)
-}
+// add records the result of a check.
+func (a *attempt) add(found finding.Set) { a.found = append(a.found, found...) }
 
 func (a *attempt) note(found finding.Set) { a.notes = append(a.notes, found...) }
 
 func (a *attempt) accepts(code status.Code) bool { return a.data.Accept.Covers(code) }
 
 // blocked reports whether the findings so far keep all topics at the step.
-func (a *attempt) blocked() bool { return a.Step.Blocked(a.found, a.data.Accept) }
+func (a *attempt) blocked() bool { return a.Step.Blocked(a.found, a.policy) }
 
 // delayed returns the topics that the findings so far delay.
-func (a *attempt) delayed() map[string]bool { return a.found.Delayed(a.data.Accept) }
+func (a *attempt) delayed() map[string]bool { return a.found.Delayed(a.policy) }
 
 // undelayed returns the observation of the other topics.
 func (a *attempt) undelayed() *observe.Observation { return a.observed.Without(a.delayed()) }

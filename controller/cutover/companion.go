@@ -126,7 +126,7 @@ func reportCompanion(data *planData, outcome companion.Outcome, state metasync.S
 	}
 	for i := range outcome.Warnings {
 		warning := &outcome.Warnings[i]
-		found.AddCondition(finding.Warns.On(warning.Code), warning)
+		found.AddCondition(finding.Of(warning.Code).In(status.CasePreview), warning)
 	}
 	return found
 }

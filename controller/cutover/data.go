@@ -119,6 +119,15 @@ func (d planData) ifStopped(text string) string {
 	return strings.Join(changes, "; ") + "; " + strings.Replace(text, NothingChanged, "nothing else was changed", 1)
 }
 
+// policy returns the policy of the plan's dry run, without route.readiness.ignore.
+func (d planData) policy() finding.Policy {
+	policy := d.Policy()
+	if d.movesClients() {
+		policy.Stages = []status.Case{status.StageWithGateways}
+	}
+	return policy
+}
+
 // Context implements plan.Data.
 func (d planData) Context() finding.Context {
 	return finding.Context{
@@ -128,7 +137,7 @@ func (d planData) Context() finding.Context {
 		Reverses:   d.procedure().Reverses,
 		Command:    d.CommandFor(d.Route, d.Patterns),
 		Gateways:   d.Gateways,
-		Accepted:   d.Accept,
+		Policy:     d.policy(),
 		Procedures: d.procedure().Texts,
 	}
 }

@@ -55,7 +55,7 @@ func (s *topicSelector) discoverFor(ctx context.Context, patterns []string) erro
 // checkDiscovered makes a promote wait until the source is known to have no further topic that the plan selects.
 func checkDiscovered(_ context.Context, try *attempt) error {
 	if try.discoveryErr != nil {
-		try.found.Add(finding.Waits.On(status.DiscoveryFailed).UnlessAccepted(), try.discoveryErr.Error())
+		try.found.Add(finding.Of(status.DiscoveryFailed), try.discoveryErr.Error())
 	}
 	return nil
 }

@@ -93,6 +93,7 @@ var errReadOnly = errors.New("the leader has server.read_only, so it does not ex
 func (e *execution) Try(ctx context.Context, at *plan.Attempt[planData]) plan.Result {
 	try := e.driver.steps.newAttempt(at, e.memory)
 	current := try.procedure.step(at.Step.Name)
+	try.enter(&current)
 	run := current.run
 
 	// The registry, not the plan, decides whether a switch happens. The plan follows that decision.
@@ -106,7 +107,7 @@ func (e *execution) Try(ctx context.Context, at *plan.Attempt[planData]) plan.Re
 		return plan.Result{Outcome: planstate.Failed, Reason: view.Aborted.Reason}
 	}
 
-	result := plan.Result{Err: errReadOnly, Context: try.data.Context()}
+	result := plan.Result{Err: errReadOnly, Context: try.context()}
 	if !e.driver.readOnly {
 		result.Err = run(ctx, try)
 	}

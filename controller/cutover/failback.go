@@ -120,6 +120,7 @@ func (r *reverser) reverseOffsetsStep() step {
 		Description: seedDescription,
 		IfStopped:   "the topics are promoted, and are not mirrored until you run `causeway failback --route ROUTE`",
 		Texts:       []status.Procedure{status.InFailback},
+		Effects:     status.InFailback,
 		Observe:     r.starter.withOpposite(r.reader.observePromoted),
 		Rechecks: []stepFunc{
 			pure(check.SameClusters),
@@ -247,7 +248,7 @@ func (r *reverser) checkReversal(ctx context.Context, try *attempt) error {
 		case inFull[name]:
 			reversal.InFull[name] = try.observed.Topics[name]
 		default:
-			try.found.AddTopic(finding.Fails.On(status.AlreadyMirroredBack), name, "")
+			try.found.AddTopic(finding.Of(status.AlreadyMirroredBack), name, "")
 		}
 	}
 
@@ -255,7 +256,7 @@ func (r *reverser) checkReversal(ctx context.Context, try *attempt) error {
 	kept := maps.Clone(measured.Promoted)
 	maps.DeleteFunc(kept, func(name string, _ *topicstate.Promotion) bool { return rebuilt[name] })
 	try.data.setPartitions(kept, measured.Observation)
-	try.add(check.Gaps(measured.Observation.Without(rebuilt), finding.Warns))
+	try.add(check.GapsLeftBehind(measured.Observation.Without(rebuilt)))
 	try.add(found)
 	try.add(check.Boundaries(reversal.Measurement))
 	try.reversal = reversal.Without(try.delayed())
@@ -266,8 +267,7 @@ func (r *reverser) checkReversal(ctx context.Context, try *attempt) error {
 	}
 	try.deleted, found = check.Seeds(try.reversal, purged, time.Now().UTC())
 	if len(r.registry.View().Instances) > 0 {
-		later := check.SwitchBack(try.reversal)
-		found = append(found.Except(later), later...)
+		try.add(check.SwitchBack(try.reversal)) // first, so that a partition that both checks list gets this remedy
 	}
 	try.add(found)
 	return nil
@@ -381,10 +381,10 @@ func (s *oppositeStarter) previewStart(ctx context.Context, try *attempt) error 
 	try.note(check.PartitionsToAdd(try.observed, s.addsPartitions))
 	created, err := s.own.newTopics().createdOnTarget(ctx)
 	if err != nil {
-		try.notes.Add(finding.Warns.On(status.TopicsUnknown), err.Error())
+		try.notes.Add(finding.Of(status.TopicsUnknown).In(status.CasePreview), err.Error())
 	}
 	for _, name := range slices.Sorted(maps.Keys(created)) {
-		try.notes.AddTopic(finding.Warns.On(status.TopicCreatedOnTarget), name, "")
+		try.notes.AddTopic(finding.Of(status.TopicCreatedOnTarget), name, "")
 	}
 	return nil
 }
@@ -494,7 +494,7 @@ func startMirroring(
 	}
 	try.add(unapplied(status.TimestampsNotKept, blocked))
 	if err != nil {
-		try.found.Add(finding.Warns.On(status.TimestampsNotKept), err.Error())
+		try.found.Add(finding.Of(status.TimestampsNotKept), err.Error())
 	}
 	return in.resume(ctx, counts, rebuilt)
 }

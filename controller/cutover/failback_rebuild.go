@@ -15,7 +15,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
-	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -96,11 +95,8 @@ func (r *sourceReplacer) decideFromClusters(ctx context.Context, try *attempt) (
 		if err == nil || decision.Action != check.Continues || measured.Target.Missing(route.Partition{Topic: copyName}) {
 			continue
 		}
-		rule := finding.Delays.On(status.KeysNotCompared).UnlessAccepted()
-		if errclass.DeniedOrUnsupported(err) { // waiting is useless
-			rule = finding.Warns.On(status.KeysNotCompared)
-		}
-		try.found.AddTopic(rule, name, "its cleanup.policy on {target} is unknown: "+err.Error())
+		reason := check.AfterError(status.KeysNotCompared, err)
+		try.found.AddTopic(reason, name, "its cleanup.policy on {target} is unknown: "+err.Error())
 	}
 	return decisions
 }
@@ -178,17 +174,14 @@ func (r *sourceReplacer) checkReplaceable(ctx context.Context, try *attempt) (er
 	for name, topic := range rebuilt.Topics {
 		known.PromotedBack[name] = both.movedBack(name)
 		if unread && rebuilt.Deletes(name) {
-			try.found.AddTopic(finding.Waits.On(status.PromotionsUnknown), name, "the opposite direction has not read its state")
+			try.found.AddTopic(finding.Of(status.PromotionsUnknown), name, "the opposite direction has not read its state")
 		}
 		if both.opposite != nil && both.opposite.StoppedByRebuild(topic.OnActive) { // that direction has the settings
-			try.found.AddTopic(finding.Fails.On(status.RebuildInterrupted).UnlessAccepted(), name, "")
+			try.found.AddTopic(finding.Of(status.RebuildInterrupted), name, "")
 		}
 	}
 	try.add(check.OldSource(try.measured, rebuilt.Rebuild, known))
-
-	// A broker that has restarted still lists the members from before the outage, so the plan waits for them.
-	inUse := finding.Waits.On(status.StandbyInUse).UnlessAccepted()
-	rebuilt.checkStandby(ctx, finding.Fails.On(status.FailbackImpossible), inUse)
+	rebuilt.checkStandby(ctx)
 	return nil
 }
 

@@ -139,14 +139,10 @@ func (f *flusher) flush(ctx context.Context, try *attempt) error {
 		}
 	}
 
-	effect := finding.Delays
-	if time.Now().After(try.Plan.Deadline) {
-		effect = finding.Warns
-	}
 	for _, name := range try.Names() {
 		for n := range try.data.Topics[name].Partitions {
 			p := route.Partition{Topic: name, Partition: n}
-			try.add(check.Flushed(observe.StatusOf(verdict, p), try.memory.fetched[p], effect, f.spills))
+			try.add(check.Flushed(observe.StatusOf(verdict, p), try.memory.fetched[p], f.spills))
 		}
 	}
 	return nil
@@ -183,8 +179,8 @@ func (f *flusher) syncAndObserveTarget(ctx context.Context, try *attempt) (*obse
 // also keeps the recovery points, which the workers no longer report after the next step.
 func (f *flusher) checkSourceLost(_ context.Context, try *attempt) error {
 	flushed := try.started()
-	try.add(check.SourceLost(try.observed, try.data.Accept, flushed))
-	try.add(f.comparer.Earlier(try.undelayed()).Except(try.found).AsWarnings())
+	try.add(check.SourceLost(try.observed, try.policy, flushed))
+	try.add(f.comparer.Earlier(try.undelayed()))
 	try.memory.complete = try.undelayed().CompleteUntil()
 	return nil
 }
@@ -229,17 +225,17 @@ func (r *releaser) listConnectors(ctx context.Context, try *attempt) {
 
 	complete := maps.Collect(maps.All(try.memory.complete))
 	for _, ahead := range r.inventory.ConnectorsAhead(ctx, topics, complete) {
-		rule := finding.Warns.On(ahead.Code)
-		rule.Name = cmp.Or(strings.Join(ahead.Subjects, ""), "offsets") // one finding each, so that no message is omitted
-		try.found.AddCondition(rule, &ahead)
+		reason := finding.Of(ahead.Code)
+		reason.Name = cmp.Or(strings.Join(ahead.Subjects, ""), "offsets") // one finding each, so that no message is omitted
+		try.found.AddCondition(reason, &ahead)
 	}
 
 	reading.Wait()
 	for i := range usingSource {
 		if item := &usingSource[i]; !status.Ignored(r.ignored(), *item) {
-			rule := finding.Warns.On(item.Code)
-			rule.Name = item.Subjects[0]
-			try.found.AddCondition(rule, item)
+			reason := finding.Of(item.Code)
+			reason.Name = item.Subjects[0]
+			try.found.AddCondition(reason, item)
 		}
 	}
 }

@@ -182,7 +182,6 @@ func (l *leader) buildObservers(deps *Deps) {
 		Target:      deps.Target,
 		ReadTimeout: l.cfg.ReadTimeout,
 		SyncsGroup:  deps.SyncsGroup,
-		Ignored:     deps.Ignored,
 
 		MayHaveOldCopy: func(topic string) bool { return l.pair.directions().mayHaveOldCopy(topic) },
 	}

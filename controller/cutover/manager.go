@@ -127,7 +127,7 @@ func (m *Manager) Urgent() bool {
 // destinationRequired returns the refusal of a reverse direction, whose target is never the default destination.
 func (m *Manager) destinationRequired() error {
 	var found finding.Set
-	found.Add(finding.Refuses.On(status.DestinationRequired), "")
+	found.Add(finding.Of(status.DestinationRequired), "")
 	blockers := found.List(finding.Context{Target: m.deps.Route.Source}, finding.Refuses, finding.Fails)
 	blockers[0].Remedy = fmt.Sprintf("To move the topics back, set `to` to %q.", m.deps.Route.Target)
 	return &finding.RefusedError{Blockers: blockers}

@@ -27,27 +27,26 @@ type limitChecker struct {
 	comparer    *standby.Comparer
 }
 
-// limits returns the limits of the readiness that concern the observed topics, and that no check has reported. It reads the
-// status again, because group sync and the inventory may have run since the observation.
+// limits returns the limits of the readiness that concern the observed topics. It reads the status again,
+// because group sync and the inventory may have run since the observation.
 func (c *limitChecker) limits(try *attempt, observed *observe.Observation) finding.Set {
 	observed = c.observer.WithLastStatus(observed)
-	found := check.Limits(observed, observed.Status.Limits, try.data.WholeRoute)
-	if try.procedure.Move.Forced {
-		found = found.AsWarnings()
-	}
-	return found.Beyond(try.found)
+	return check.Limits(observed, observed.Status.Limits, try.data.WholeRoute)
 }
 
-// delayedDifferences warns of the differences in the delayed topics, which the checks of the steps omit. The operator
+// delayedDifferences lists the differences in the delayed topics, which the checks of the steps omit. The operator
 // confirms the plan for these topics too, and a failover moves them without another prompt when the delay ends. The
 // plan does not keep the warnings, because the steps then check the topics.
 func (c *limitChecker) delayedDifferences(try *attempt) finding.Set {
 	if len(try.delayed()) == 0 {
 		return nil
 	}
-	found := check.Equivalent(try.observed)
-	found = append(found, c.comparer.Earlier(try.observed).Except(found)...)
-	return found.Except(try.found).AsWarnings()
+	moving := map[string]bool{}
+	for name := range try.undelayed().Topics {
+		moving[name] = true
+	}
+	delayed := try.observed.Without(moving)
+	return append(check.Equivalent(delayed), c.comparer.Earlier(delayed)...).In(status.CaseTopicDelayed)
 }
 
 // checkPromoteLimits makes a promote stop for whatever makes its topics not ready.
@@ -55,7 +54,7 @@ func (c *limitChecker) checkPromoteLimits(_ context.Context, try *attempt) error
 	try.background.Wait() // for a refresh of the inventory
 	try.add(c.delayedDifferences(try))
 	try.add(c.limits(try, try.observed))
-	try.note(c.applicationLimits(try).Except(try.found))
+	try.note(c.applicationLimits(try))
 	return nil
 }
 
@@ -67,7 +66,7 @@ func (c *limitChecker) recheckLimits(_ context.Context, try *attempt) error {
 	return nil
 }
 
-// checkFailoverLimits warns of the limits of the readiness. A failover cannot change what the source has, and must not
+// checkFailoverLimits lists the limits of the readiness. A failover cannot change what the source has, and must not
 // wait.
 func (c *limitChecker) checkFailoverLimits(_ context.Context, try *attempt) error {
 	try.background.Wait()
@@ -75,19 +74,13 @@ func (c *limitChecker) checkFailoverLimits(_ context.Context, try *attempt) erro
 	try.add(check.Outages(c.observer.WithLastStatus(try.observed)))
 	try.add(c.delayedDifferences(try))
 	try.note(c.limits(try, try.observed))
-	try.note(c.applicationLimits(try).AsWarnings().Except(try.notes))
+	try.note(c.applicationLimits(try))
 	return nil
 }
 
 // applicationLimits returns the limits that depend on the selection of the topics. Only an operator can end them.
 func (c *limitChecker) applicationLimits(try *attempt) finding.Set {
-	found := check.Limits(try.observed, check.Applications(try.observed, c.ignored()), try.data.WholeRoute)
-	for i := range found {
-		if found[i].Effect == finding.Waits {
-			found[i].Effect = finding.Refuses
-		}
-	}
-	return found
+	return check.Limits(try.observed, check.Applications(try.observed, c.ignored()), try.data.WholeRoute)
 }
 
 // refreshInventory reads the inventory while the dry run continues. The status reports a result that is too old.
@@ -112,7 +105,7 @@ type routeChecker struct {
 }
 
 // checkOtherGateways lists the clients that use the plan's topics through the gateways of another route, and that
-// therefore stay on the old cluster. A forced move only warns, and does not wait for new surveys, because the other
+// therefore stay on the old cluster. A forced move does not wait for new surveys, because the other
 // route must fail over too.
 func (c *routeChecker) checkOtherGateways(ctx context.Context, try *attempt) error {
 	move := try.procedure.Move
@@ -122,12 +115,12 @@ func (c *routeChecker) checkOtherGateways(ctx context.Context, try *attempt) err
 		old = observed.Route.TargetCluster
 	}
 
-	unknown := finding.Warns.On(status.GatewayClientsUnknown)
+	unknown := finding.Of(status.GatewayClientsUnknown).In(status.CaseOtherRoute)
 	for _, service := range c.topology.Others().Gateways {
 		other := service.Current()
-		rule := finding.Warns.On(status.TopicUsedByOtherGateway).AboutRoute(service.Route.ID())
+		reason := finding.Of(status.TopicUsedByOtherGateway).AboutRoute(service.Route.ID())
 		if other == nil && !move.Forced {
-			try.notes.Add(unknown, "the state of route "+rule.Name+" has not been read")
+			try.notes.Add(unknown, "the state of route "+reason.Name+" has not been read")
 		}
 		if other == nil || !other.Registry.View().ForwardsTo(old) {
 			continue
@@ -137,13 +130,11 @@ func (c *routeChecker) checkOtherGateways(ctx context.Context, try *attempt) err
 		if !move.Forced {
 			other.Registry.RequestSurvey()
 			view = try.data.timeoutPolicy().AwaitSurvey(ctx, other.Registry)
-			rule.Effect = finding.Refuses
-			rule.Acceptable = true
 			for _, id := range view.MayLackClients() {
-				try.notes.Add(unknown, "gateway "+id+" of route "+rule.Name)
+				try.notes.Add(unknown, "gateway "+id+" of route "+reason.Name)
 			}
 		}
-		try.note(gateways.Users(rule, view, observed, move))
+		try.note(gateways.Users(reason, view, observed, move))
 	}
 	return nil
 }
@@ -151,7 +142,7 @@ func (c *routeChecker) checkOtherGateways(ctx context.Context, try *attempt) err
 // checkWayBack warns if a later failback would be refused.
 func (c *routeChecker) checkWayBack(_ context.Context, try *attempt) {
 	if err := c.topology.Allows(try.topics()); err != nil {
-		try.notes.Add(finding.Warns.On(status.FailbackImpossible), err.Error())
+		try.notes.Add(finding.Of(status.FailbackImpossible).In(status.CasePreview), err.Error())
 	}
 }
 
@@ -162,9 +153,9 @@ func (c *routeChecker) checkOtherFailovers(ctx context.Context, try *attempt) {
 		return
 	}
 	for _, other := range c.topology.Others().SameSource {
-		rule := finding.Warns.On(status.OtherRouteNotMoved).AboutRoute(other.ID())
-		rule.To = other.Target
-		try.notes.Add(rule, "")
+		reason := finding.Of(status.OtherRouteNotMoved).AboutRoute(other.ID())
+		reason.To = other.Target
+		try.notes.Add(reason, "")
 	}
 }
 
@@ -172,7 +163,7 @@ func (c *routeChecker) checkOtherFailovers(ctx context.Context, try *attempt) {
 // can fill holes with markers if the route preserves offsets. Other checks report an unreachable source.
 func (c *routeChecker) checkOpposite(ctx context.Context, try *attempt) {
 	if err := c.topology.Check(ctx, try.topics()); err != nil {
-		try.found.Add(finding.Fails.On(status.FailbackImpossible), err.Error())
+		try.found.Add(finding.Of(status.FailbackImpossible), err.Error())
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.readTimeout)
@@ -181,14 +172,14 @@ func (c *routeChecker) checkOpposite(ctx context.Context, try *attempt) {
 	// The error is ignored, because a worker also starts a topic if it cannot read the lineage records.
 	obstacles, _ := c.topology.Obstacles(ctx, try.topics())
 	for _, topic := range slices.Sorted(maps.Keys(obstacles)) {
-		try.found.AddTopic(finding.Fails.On(status.FailbackImpossible), topic, obstacles[topic].Error())
+		try.found.AddTopic(finding.Of(status.FailbackImpossible), topic, obstacles[topic].Error())
 	}
 
 	if !c.target.Filled {
 		return
 	}
 	if err := c.source.Client.CheckMarkers(ctx); wire.MarkersRefused(err) {
-		try.notes.Add(finding.Warns.On(status.MarkersRejected), err.Error())
+		try.notes.Add(finding.Of(status.MarkersRejected), err.Error())
 	}
 }
 
@@ -199,6 +190,6 @@ func (c *routeChecker) checkOwnDirection(ctx context.Context, try *attempt) {
 	obstacles, _ := c.topology.OwnObstacles(ctx, try.topics()) // see checkOpposite
 	for _, topic := range slices.Sorted(maps.Keys(obstacles)) {
 		code, _ := status.HaltCode(obstacles[topic])
-		try.found.AddTopic(finding.Fails.On(code), topic, obstacles[topic].Error())
+		try.found.AddTopic(finding.Of(code), topic, obstacles[topic].Error())
 	}
 }

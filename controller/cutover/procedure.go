@@ -96,6 +96,8 @@ type step struct {
 	BeforeSwitch bool
 	// Texts replaces procedure.Texts.
 	Texts []status.Procedure
+	// Effects replaces the kind of the plan as the column of the table of effects.
+	Effects status.Procedure
 
 	// Observe reads what the checks need.
 	Observe observeFunc

@@ -139,7 +139,7 @@ func (d *drainer) withForeignRecords(
 	limited, cancel := context.WithTimeout(ctx, d.readTimeout)
 	defer cancel()
 	if err := d.watcher.Foreign.Examine(limited, observed); err != nil {
-		try.notes.Add(finding.Warns.On(status.ClustersNotCompared), "search {target} for foreign records: "+err.Error())
+		try.notes.Add(finding.Of(status.ClustersNotCompared), "search {target} for foreign records: "+err.Error())
 	}
 	observed = d.observer.WithKnownGaps(ctx, observed)
 	try.data.setPartitions(observed.IfPromoted(), observed)
@@ -166,7 +166,8 @@ func stillWatching(try *attempt) error {
 func (d *drainer) checkQuiet(ctx context.Context, try *attempt) error {
 	observed := try.undelayed()
 	if !try.started() {
-		try.add(check.OpenTransactions(d.reader.stalledTransactions(ctx, observed, d.quiet), finding.Refuses))
+		stalled := d.reader.stalledTransactions(ctx, observed, d.quiet)
+		try.add(check.OpenTransactions(stalled, finding.Of(status.OpenTransaction).In(status.CaseStalled)))
 		return nil
 	}
 
@@ -214,7 +215,7 @@ func (d *drainer) syncAndObserve(ctx context.Context, try *attempt) (*observe.Ob
 }
 
 func (d *drainer) checkGroups(ctx context.Context, try *attempt) error {
-	try.add(check.WholeApplications(try.undelayed(), try.Pending, try.data.Accept))
+	try.add(check.WholeApplications(try.undelayed(), try.Pending, try.policy))
 	observed := try.undelayed()
 	try.add(check.Groups(observed, d.observer.RecordEnds(ctx, observed)))
 	return nil
@@ -362,7 +363,7 @@ func (f *fencer) recordOffsets(ctx context.Context, try *attempt) error {
 	ctx, cancel := context.WithTimeout(ctx, f.readTimeout)
 	defer cancel()
 	if err := f.lineage.Record(ctx); err != nil { // a failover must not wait for a group coordinator
-		try.found.Add(finding.Warns.On(status.PromotionNotMarked), err.Error())
+		try.found.Add(finding.Of(status.PromotionNotMarked), err.Error())
 	}
 	return nil
 }
@@ -397,7 +398,7 @@ func (f *fencer) fenceWorkers(ctx context.Context, try *attempt) (parts []bounda
 			unfenced[worker] = result.Reason
 		}
 		if result.Err != nil { // the result may have no checkpoint
-			try.found.AddPartition(finding.Delays.On(status.TargetPartitionOffline), p, result.Err.Error())
+			try.found.AddPartition(finding.Of(status.TargetPartitionOffline), p, result.Err.Error())
 			continue
 		}
 		part.Checkpoint = result.Checkpoint
@@ -410,7 +411,7 @@ func (f *fencer) fenceWorkers(ctx context.Context, try *attempt) (parts []bounda
 		}
 	}
 	for _, worker := range slices.Sorted(maps.Keys(unfenced)) {
-		try.found.Add(finding.Warns.On(status.FenceUnavailable), "worker "+worker+" ("+unfenced[worker]+")")
+		try.found.Add(finding.Of(status.FenceUnavailable), "worker "+worker+" ("+unfenced[worker]+")")
 	}
 	return parts, nil
 }
@@ -432,7 +433,7 @@ func readEndings(
 
 	for _, part := range parts {
 		if p := part.Checkpoint.Partition; failed[p] != nil {
-			found.AddPartition(finding.Delays.On(status.TargetPartitionOffline), p, failed[p].Error())
+			found.AddPartition(finding.Of(status.TargetPartitionOffline), p, failed[p].Error())
 		} else if readable[p] != nil {
 			found = append(found, check.ReadableFillers(p, part.Checkpoint.Padding, part.Ending.End, readable[p])...)
 		}
@@ -496,7 +497,7 @@ func (f *fencer) reportOffsets(ctx context.Context, try *attempt, observed *obse
 	if try.procedure.Move.Forced {
 		try.data.boundRepeats(!try.data.WithSource)
 	}
-	try.add(check.Gaps(observed.WithGaps(f.gaps.Known()), finding.Warns))
+	try.add(check.GapsLeftBehind(observed.WithGaps(f.gaps.Known())))
 	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven})
 	try.add(check.UnknownTails(promoted, try.procedure.Move.Forced))
 	return nil
@@ -587,9 +588,9 @@ func (r *releaser) attemptRelease(ctx context.Context, try *attempt) error {
 		try.memory.releaseErrors = append(try.memory.releaseErrors, err)
 		return err
 	case err != nil:
-		try.found.Add(finding.Warns.On(status.ConfigDiffers), err.Error())
+		try.found.Add(finding.Of(status.ConfigDiffers), err.Error())
 	case last && try.data.WithSource:
-		try.found.Add(finding.Warns.On(status.ConfigDiffers), earlier[len(earlier)-1].Error())
+		try.found.Add(finding.Of(status.ConfigDiffers), earlier[len(earlier)-1].Error())
 	}
 	return nil
 }
@@ -601,7 +602,7 @@ func (r *releaser) previewRelease(ctx context.Context, try *attempt) error {
 	ctx, cancel := context.WithTimeout(ctx, r.readTimeout)
 	defer cancel()
 	if err := r.applyWithheld(ctx, try, metasync.Request{WithSource: try.data.WithSource, DryRun: true}); err != nil {
-		try.found.Add(finding.Warns.On(status.SyncFailed), err.Error())
+		try.found.Add(finding.Of(status.SyncFailed), err.Error())
 	}
 	return nil
 }
@@ -615,7 +616,7 @@ func (r *releaser) applyWithheld(ctx context.Context, try *attempt, req metasync
 	for _, name := range try.Names() {
 		topic := try.data.Topics[name]
 		if err := r.selection.Permit(name, topic.Target); err != nil {
-			try.found.Add(finding.Warns.On(status.ConfigDiffers), err.Error())
+			try.found.Add(finding.Of(status.ConfigDiffers), err.Error())
 			continue
 		}
 		req.Topics = append(req.Topics, metasync.Topic{Source: name, Target: topic.Target, Partitions: topic.Partitions})
@@ -627,14 +628,14 @@ func (r *releaser) applyWithheld(ctx context.Context, try *attempt, req metasync
 	}
 	try.add(unapplied(status.ConfigDiffers, released.Unapplied))
 	for _, warning := range released.Warnings {
-		try.found.AddCondition(finding.Warns.On(warning.Code), &warning)
+		try.found.AddCondition(finding.Of(warning.Code), &warning)
 	}
 	return err
 }
 
 func unapplied(code status.Code, changes []metasync.Change) (found finding.Set) {
 	for i := range changes {
-		found.Add(finding.Warns.On(code), changes[i].String()+" ("+changes[i].Reason+")")
+		found.Add(finding.Of(code), changes[i].String()+" ("+changes[i].Reason+")")
 	}
 	return found
 }

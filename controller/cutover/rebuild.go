@@ -173,14 +173,14 @@ func (c *copyChecker) checkExclusiveTargets(ctx context.Context, try *attempt) e
 	observed := copiesToRebuild(try)
 	writers, err := c.routeChecker.otherWriters(ctx, observed)
 	if err != nil && !try.newTarget { // a new target cannot be asked until the direction is bound to it
-		try.found.Add(finding.Waits.On(status.RoutesUnknown), err.Error())
+		try.found.Add(finding.Of(status.RoutesUnknown), err.Error())
 	}
 	try.add(check.ExclusiveTargets(observed, writers))
 	if try.found.Has(status.RebuildImpossible) {
 		return nil
 	}
 
-	impossible := finding.Fails.On(status.RebuildImpossible)
+	impossible := finding.Of(status.RebuildImpossible)
 	opposite := c.pair.directions().opposite
 	for _, name := range observed.Names() {
 		target := observed.Topics[name].Target
@@ -191,7 +191,7 @@ func (c *copyChecker) checkExclusiveTargets(ctx context.Context, try *attempt) e
 			try.found.AddTopic(impossible, name, "it is copy-only, because "+string(reason))
 		}
 		if opposite != nil && opposite.plans.Busy(target) {
-			try.found.AddTopic(finding.Waits.On(status.CutoverInProgress), name, "")
+			try.found.AddTopic(finding.Of(status.CutoverInProgress).In(status.CaseOpposite), name, "")
 		}
 	}
 	_, unreadable := boundary.LoadEach(ctx, c.state, observed.Partitions)
@@ -200,7 +200,7 @@ func (c *copyChecker) checkExclusiveTargets(ctx context.Context, try *attempt) e
 			try.found.AddPartition(impossible, p, err.Error()) // the step "offsets" could not replace it
 		}
 	}
-	c.copyReplacer.rebuilderOfCopies(try).checkStandby(ctx, impossible, finding.Refuses.On(status.StandbyInUse))
+	c.copyReplacer.rebuilderOfCopies(try).checkStandby(ctx)
 	return nil
 }
 
@@ -256,7 +256,7 @@ func (c *copyChecker) previewRebuild(ctx context.Context, try *attempt) error {
 	for _, p := range try.observed.Partitions { // the new copy does not use the spill files
 		reported := try.observed.Reported(p)
 		if reported.SpilledBytes > 0 && reported.Acked < try.observed.Source.Of(p).Start {
-			try.notes.AddPartition(finding.Refuses.On(status.SpillNotWritten).UnlessAccepted(), p, "")
+			try.notes.AddPartition(finding.Of(status.SpillNotWritten), p, "")
 		}
 	}
 	c.previewCopies(ctx, try)
@@ -269,7 +269,8 @@ func (c *copyChecker) previewCopies(ctx context.Context, try *attempt) {
 	read := c.topology.Others().ReadFromTarget
 	for _, name := range rebuilt.ToDelete() {
 		if read[rebuilt.Topics[name].OnStandby] {
-			try.notes.AddTopic(finding.Refuses.On(status.StandbyInUse).UnlessAccepted(), name, "another route mirrors it from {target}")
+			inUse := finding.Of(status.StandbyInUse).In(status.CaseOtherRoute)
+			try.notes.AddTopic(inUse, name, "another route mirrors it from {target}")
 		}
 	}
 	rebuilt.preview(ctx)

@@ -35,7 +35,7 @@ func (r *copyReplacer) observeAnyTarget(ctx context.Context, try *attempt) (*obs
 // new one. A wrong DNS record can lead to an unrelated cluster.
 func checkNewTarget(try *attempt, mirrored map[string]observe.Topic) {
 	observed := try.observed
-	impossible := finding.Fails.On(status.RebuildImpossible)
+	impossible := finding.Of(status.RebuildImpossible)
 	replaced := "{target} was replaced by a cluster with the ID " + observed.Target.ClusterID
 	for _, name := range slices.Sorted(maps.Keys(mirrored)) {
 		switch {

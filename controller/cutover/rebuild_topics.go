@@ -36,11 +36,6 @@ func newTopicReplacer(standby adminCluster) *topicReplacer {
 	return &topicReplacer{standby: standby, requested: map[string]bool{}}
 }
 
-// settingsLost is the rule for a topic that cannot be created from its definition.
-func settingsLost(effect finding.Effect) finding.Rule {
-	return effect.On(status.TopicSettingsLost).UnlessAccepted()
-}
-
 // describe reads the settings of topics that the standby has. Each topic is in one of the two results.
 func (r *topicReplacer) describe(
 	ctx context.Context, rebuild *check.Rebuild, names []string,
@@ -78,9 +73,9 @@ func (r *topicReplacer) describe(
 }
 
 // definitions returns the definitions from which the topics to delete would be created again. If that is not possible
-// for a topic, it returns a finding with the given effect, and the definition has only an ID.
+// for a topic, it returns a fact, and the definition has only an ID.
 func (r *topicReplacer) definitions(
-	ctx context.Context, rebuild *check.Rebuild, effect finding.Effect,
+	ctx context.Context, rebuild *check.Rebuild,
 ) (map[string]*topicstate.Definition, finding.Set) {
 	var problems finding.Set
 	names := rebuild.ToDelete()
@@ -89,7 +84,7 @@ func (r *topicReplacer) definitions(
 		earlier := rebuild.Topics[name].Saved
 		updated, ok := earlier.Updated(d)
 		if !ok {
-			problems.AddTopic(settingsLost(effect), name, earlier.DescribeChange(d))
+			problems.AddTopic(finding.Of(status.TopicSettingsLost), name, earlier.DescribeChange(d))
 		}
 		found[name] = updated
 	}
@@ -112,7 +107,7 @@ func (r *topicReplacer) definitions(
 				found[name].ReplicationFactor, rebuild.Standby.Brokers)
 		}
 		if err != nil {
-			problems.AddTopic(settingsLost(effect), name, err.Error())
+			problems.AddTopic(finding.Of(status.TopicSettingsLost), name, err.Error())
 			found[name] = &topicstate.Definition{ID: rebuild.Standby.Topics[onStandby].ID}
 		}
 	}
@@ -147,7 +142,7 @@ func (r *topicReplacer) replace(
 	ctx context.Context, name, onStandby string, definition *topicstate.Definition,
 ) (found finding.Set) {
 	if err := r.standby.admin.DeleteTopic(ctx, onStandby); err != nil {
-		found.AddTopic(finding.Delays.On(status.TopicNotDeleted), name, err.Error())
+		found.AddTopic(finding.Of(status.TopicNotDeleted), name, err.Error())
 		return found
 	}
 	return r.create(ctx, name, onStandby, definition)
@@ -165,7 +160,7 @@ func (r *topicReplacer) create(
 		return nil
 	}
 	if err := r.standby.admin.CreateTopic(ctx, definition.Spec(onStandby)); err != nil {
-		found.AddTopic(settingsLost(finding.Delays), name, fmt.Sprintf("%s: %v", definition, err))
+		found.AddTopic(finding.Of(status.TopicSettingsLost), name, fmt.Sprintf("%s: %v", definition, err))
 	}
 	return found
 }
@@ -187,15 +182,15 @@ func alreadyDeleted(rebuild *check.Rebuild) (missing, existing []string) {
 
 // previewFinish returns the blockers that finish would find for the topics that an interrupted rebuild has deleted.
 func (r *topicReplacer) previewFinish(ctx context.Context, rebuild *check.Rebuild) (found finding.Set) {
-	rule := settingsLost(finding.Refuses)
+	reason := finding.Of(status.TopicSettingsLost)
 	missing, existing := alreadyDeleted(rebuild)
 	present, failed := r.describe(ctx, rebuild, existing)
 	for _, name := range existing {
 		switch saved := rebuild.Topics[name].Saved; {
 		case failed[name] != nil:
-			found.AddTopic(rule, name, failed[name].Error())
+			found.AddTopic(reason, name, failed[name].Error())
 		case !saved.Matches(present[name]):
-			found.AddTopic(rule, name, saved.DescribeChange(present[name]))
+			found.AddTopic(reason, name, saved.DescribeChange(present[name]))
 		}
 	}
 
@@ -209,7 +204,7 @@ func (r *topicReplacer) previewFinish(ctx context.Context, rebuild *check.Rebuil
 	for _, name := range missing {
 		topic := rebuild.Topics[name]
 		if err := rejected[topic.OnStandby]; err != nil {
-			found.AddTopic(rule, name, fmt.Sprintf("%s: %v", topic.Saved, err))
+			found.AddTopic(reason, name, fmt.Sprintf("%s: %v", topic.Saved, err))
 		}
 	}
 	return found
@@ -235,11 +230,11 @@ func (r *topicReplacer) finish(
 		onStandby := rebuild.Topics[name].OnStandby
 		switch saved := rebuild.Topics[name].Saved; {
 		case failed[name] != nil:
-			found.AddTopic(settingsLost(finding.Delays), name, failed[name].Error())
+			found.AddTopic(finding.Of(status.TopicSettingsLost), name, failed[name].Error())
 		case saved.Matches(present[name]):
 			created[onStandby] = name
 		default:
-			found.AddTopic(settingsLost(finding.Delays), name, saved.DescribeChange(present[name]))
+			found.AddTopic(finding.Of(status.TopicSettingsLost), name, saved.DescribeChange(present[name]))
 		}
 	}
 

@@ -109,25 +109,24 @@ func (c adminCluster) members(ctx context.Context) (map[string][]groups.Member, 
 func (r *rebuilder) omitDelayed() { r.Rebuild = r.Without(r.try.delayed()) }
 
 // checkStandby checks that the topics can be replaced, and that no consumer group reads them on the standby.
-func (r *rebuilder) checkStandby(ctx context.Context, impossible, inUse finding.Rule) {
-	r.try.add(check.Replaceable(r.Rebuild, r.createsTopics, impossible))
+func (r *rebuilder) checkStandby(ctx context.Context) {
+	r.try.add(check.Replaceable(r.Rebuild, r.createsTopics))
 	standby, _ := r.rebuildClusters(r.OnTarget)
 	if len(r.ToDelete()) == 0 {
 		return
 	}
 	members, err := standby.members(ctx)
 	if err != nil {
-		inUse.Effect = finding.Waits
-		r.try.found.Add(inUse, "unknown: "+err.Error())
+		r.try.found.Add(finding.Of(status.StandbyInUse).In(status.CaseUnreadable), "unknown: "+err.Error())
 	}
-	r.try.add(check.NoConsumers(r.Rebuild, members, inUse))
+	r.try.add(check.NoConsumers(r.Rebuild, members))
 }
 
 // preview checks that the topics can return with their settings and their records, and lists the records that the
 // rebuild would lose.
 func (r *rebuilder) preview(ctx context.Context) {
 	try := r.try
-	definitions, found := try.memory.replacer.definitions(ctx, r.Rebuild, finding.Refuses)
+	definitions, found := try.memory.replacer.definitions(ctx, r.Rebuild)
 	try.add(found)
 	try.add(try.memory.replacer.previewFinish(ctx, r.Rebuild))
 	_, active := r.rebuildClusters(r.OnTarget)
@@ -136,12 +135,12 @@ func (r *rebuilder) preview(ctx context.Context) {
 	expiredBefore := map[string]int64{}
 	for _, name := range r.ToDelete() {
 		if !r.syncsConfigs && definitions[name].ChangesTimestamps() {
-			try.notes.AddTopic(finding.Refuses.On(status.TimestampsNotKept).UnlessAccepted(), name, "")
+			try.notes.AddTopic(finding.Of(status.TimestampsNotKept), name, "")
 		}
 		onActive := r.Topics[name].OnActive
 		if failed[onActive] != nil {
 			detail := "its configs cannot be read: " + failed[onActive].Error()
-			try.notes.AddTopic(finding.Refuses.On(status.CopiesMayExpire).UnlessAccepted(), name, detail)
+			try.notes.AddTopic(finding.Of(status.CopiesMayExpire).In(status.CaseUnreadable), name, detail)
 			continue
 		}
 		own := definitions[name].EffectiveConfigs()
@@ -166,9 +165,9 @@ func (r *rebuilder) listUniqueRecords(ctx context.Context, expiredBefore map[str
 	}
 	results, err := r.scan(ctx, purpose, expiredBefore)
 	if plan.IsProgress(err) {
-		try.found.Add(finding.Warns.On(status.ComparingRecords), err.Error())
+		try.found.Add(finding.Of(status.ComparingRecords), err.Error())
 	} else if err != nil {
-		try.found.Add(finding.Waits.On(status.LogsNotCompared), err.Error())
+		try.found.Add(finding.Of(status.LogsNotCompared), err.Error())
 	}
 	delayed := try.delayed()
 	try.data.Compared = err == nil && len(delayed) == 0
@@ -224,7 +223,7 @@ func (r *rebuilder) stillDiscarded(ctx context.Context, listed []copyscan.Unique
 	for _, next := range slices.Sorted(maps.Keys(elected)) {
 		intact, failed := standby.IntactUntil(ctx, elected[next])
 		for _, p := range slices.SortedFunc(maps.Keys(failed), route.Partition.Compare) {
-			r.try.found.AddPartition(finding.Delays.On(status.LogsNotCompared), elected[next][p].Partition, failed[p].Error())
+			r.try.found.AddPartition(finding.Of(status.LogsNotCompared), elected[next][p].Partition, failed[p].Error())
 		}
 		for p, end := range intact {
 			ranges := allowed[elected[next][p].Partition]
@@ -264,7 +263,7 @@ func (r *rebuilder) scan(ctx context.Context, purpose string, expiredBefore map[
 	results, err := r.scanner.Poll(ctx, purpose, inputs)
 	for i := range results {
 		if cause := results[i].Err; cause != nil {
-			r.try.found.AddPartition(finding.Delays.On(status.LogsNotCompared), results[i].Source(), cause.Error())
+			r.try.found.AddPartition(finding.Of(status.LogsNotCompared), results[i].Source(), cause.Error())
 		}
 	}
 	return results, err
@@ -324,7 +323,7 @@ var (
 // settings.
 func (r *rebuilder) replace(ctx context.Context) error {
 	try := r.try
-	definitions, found := try.memory.replacer.definitions(ctx, r.Rebuild, finding.Delays)
+	definitions, found := try.memory.replacer.definitions(ctx, r.Rebuild)
 	try.add(found)
 	r.omitDelayed()
 	if try.blocked() || len(r.Topics) == 0 {
@@ -362,7 +361,7 @@ func (r *rebuilder) replace(ctx context.Context) error {
 // postpone lets the other topics advance before some topics are compared.
 func postpone(try *attempt, names []string) {
 	for _, name := range names {
-		try.found.AddTopic(finding.Delays.On(status.ComparingRecords), name, "")
+		try.found.AddTopic(finding.Of(status.ComparingRecords), name, "")
 	}
 }
 
@@ -465,7 +464,7 @@ func (r *rebuilder) storeDefinitions(ctx context.Context, all map[string]*topics
 func (r *rebuilder) checkEmpty() {
 	r.omitDelayed()
 	for _, name := range r.ToDelete() {
-		r.try.found.AddTopic(finding.Fails.On(status.WrittenDuringRebuild), name, "")
+		r.try.found.AddTopic(finding.Of(status.WrittenDuringRebuild), name, "")
 	}
 }
 

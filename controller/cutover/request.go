@@ -76,6 +76,11 @@ func (o Options) timeout() time.Duration {
 	return time.Duration(o.TimeoutSeconds * float64(time.Second))
 }
 
+// Policy returns what decides the effects of the facts about a request. Each kind has a column in the table of effects.
+func (o Options) Policy() finding.Policy {
+	return finding.Policy{Procedure: status.Procedure(o.Kind), Accepted: o.Accept}
+}
+
 // RebuildsAll reports whether the operator has requested the rebuild of all selected topics.
 func (o Options) RebuildsAll() bool { return o.Kind == Rebuild || o.Rebuild }
 
@@ -116,7 +121,7 @@ func (r *Request) omissions(chosen *selected) (found finding.Set) {
 		delete(omitted, topic.Target)
 	}
 	for _, name := range slices.Sorted(maps.Keys(omitted)) {
-		found.AddSubject(finding.Warns.On(status.TopicsOmitted), status.ScopeTopic, name, omitted[name])
+		found.AddSubject(finding.Of(status.TopicsOmitted), status.ScopeTopic, name, omitted[name])
 	}
 	return found
 }

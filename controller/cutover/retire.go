@@ -64,11 +64,11 @@ func (r *retirer) previewRetire(ctx context.Context, try *attempt) error {
 	for name, topic := range try.topics() {
 		known[name] = both.gapsOf(name, topic.Target)
 		if both.opposite != nil && both.opposite.plans.Busy(topic.Target) {
-			try.found.AddTopic(finding.Refuses.On(status.CutoverInProgress), name, "")
+			try.found.AddTopic(finding.Of(status.CutoverInProgress), name, "")
 		}
 	}
 	try.data.setPartitions(measured.Promoted, measured.WithGaps(known))
-	try.add(check.Gaps(measured.WithGaps(known), finding.Warns))
+	try.add(check.GapsLeftBehind(measured.WithGaps(known)))
 	try.add(check.UnknownTails(measured.Promoted, false))
 
 	try.data.WholeRoute = both.retiresLast(try.Plan.Active)
@@ -92,7 +92,7 @@ func (r *retirer) checkWithoutOpposite(try *attempt, exists bool) error {
 			"if this lasts and the clients use %[2]s, add `--accept %[4]s`",
 			offsets.ErrUnavailable, r.route.Target, r.route.Source, status.ActiveClusterUnknown.Risk())
 	}
-	try.found.Add(finding.Warns.On(status.ActiveClusterUnknown), "")
+	try.found.Add(finding.Of(status.ActiveClusterUnknown), "")
 	return nil
 }
 

@@ -125,6 +125,7 @@ type selected struct {
 	finished   map[string]*topicstate.Promotion // those for which the cutover is done
 	wholeRoute bool
 	found      finding.Set
+	rejected   bool // found explains why the request does not apply to a topic that it names
 }
 
 // topicSelector finds the topics of a request, and those that are created while its plan waits.
@@ -152,7 +153,7 @@ func (s *topicSelector) selectTopics(ctx context.Context, patterns []string, by 
 	chosen.reportCopyOnly(patterns)
 	// Package destination has decided about the returned topics. They never block a failover of other topics.
 	leavesReturned := by.WithoutSource || by.Mirrored && chosen.both.oppositeExists
-	switch nothing := len(chosen.topics)+len(chosen.finished) == 0 && !chosen.found.Blocks(nil); {
+	switch nothing := len(chosen.topics)+len(chosen.finished) == 0 && !chosen.rejected; {
 	case len(returned) > 0 && (nothing || len(patterns) > 0 && !leavesReturned):
 		if by.ReadsOpposite && (chosen.both.oppositeUnknown() || s.topology.Reverse().Unread) {
 			return nil, fmt.Errorf("read the topics of the direction from %s to %s: %w",
@@ -162,10 +163,10 @@ func (s *topicSelector) selectTopics(ctx context.Context, patterns []string, by 
 			chosen.refuseReturned(name, by)
 		}
 	case nothing && by.Mirrored:
-		chosen.found.Add(finding.Refuses.On(status.NothingMirrored), "")
+		chosen.found.Add(finding.Of(status.NothingMirrored), "")
 	case nothing:
-		chosen.found = append(chosen.found, finding.Item{
-			Rule:   finding.Refuses.On(status.NotPromoted),
+		chosen.found = append(chosen.found, finding.Fact{
+			Reason: finding.Of(status.NotPromoted),
 			Scope:  status.ScopeRoute,
 			Detail: "this route has no promoted topic",
 			Topics: chosen.stillMirrored(),
@@ -253,15 +254,16 @@ func (s *selected) reportCopyOnly(patterns []string) {
 	refused = slices.Compact(slices.Sorted(slices.Values(refused)))
 
 	if len(refused) == 0 {
-		s.found = append(s.found, s.copyOnlyFindings(finding.Warns, s.copyOnly)...)
+		s.found = append(s.found, s.copyOnlyFacts(s.copyOnly, "")...)
 		return
 	}
-	s.found = append(s.found, s.copyOnlyFindings(finding.Refuses, refused)...)
+	s.rejected = true
+	s.found = append(s.found, s.copyOnlyFacts(refused, status.CaseNothingElse)...)
 }
 
-func (s *selected) copyOnlyFindings(effect finding.Effect, topics []string) (found finding.Set) {
+func (s *selected) copyOnlyFacts(topics []string, in status.Case) (found finding.Set) {
 	for _, name := range topics {
-		found.AddTopic(effect.On(status.CopyOnly), name, string(s.both.own.copyOnly[name]))
+		found.AddTopic(finding.Of(status.CopyOnly).In(in), name, string(s.both.own.copyOnly[name]))
 	}
 	return found
 }
@@ -302,7 +304,8 @@ func (s *selected) classify(by selector) (returned []string) {
 			if by.Mirrored {
 				s.topics[name] = s.mirrored[name]
 			} else {
-				s.found.AddTopic(finding.Refuses.On(status.NotPromoted), name, "")
+				s.rejected = true
+				s.found.AddTopic(finding.Of(status.NotPromoted), name, "")
 			}
 			continue
 		}
@@ -311,7 +314,7 @@ func (s *selected) classify(by selector) (returned []string) {
 			s.topics[name] = observe.TopicOf(record)
 		case alreadyDone:
 			s.finished[name] = record
-			s.found.AddTopic(finding.Warns.On(status.AlreadyDone), name, "")
+			s.found.AddTopic(finding.Of(status.AlreadyDone), name, "")
 		case wrongDirection:
 			returned = append(returned, name)
 		}
@@ -323,11 +326,11 @@ func (s *selected) classify(by selector) (returned []string) {
 func (s *selected) refuseReturned(name string, by selector) {
 	switch record := s.both.own.Promoted[name]; {
 	case !s.both.oppositeExists && record.Phase != topicstate.Retired:
-		s.found.AddTopic(finding.Refuses.On(status.OppositeStateMissing), name, "")
+		s.found.AddTopic(finding.Of(status.OppositeStateMissing), name, "")
 	case by.BeforeFailback && !s.both.movedBack(name):
-		s.found.AddTopic(finding.Refuses.On(status.NotPromoted), name, "a failback has ended its promotion")
+		s.found.AddTopic(finding.Of(status.NotPromoted), name, "a failback has ended its promotion")
 	default:
-		s.found.AddTopic(finding.Refuses.On(status.RouteConflict), name, "")
+		s.found.AddTopic(finding.Of(status.RouteConflict), name, "")
 	}
 }
 
@@ -411,7 +414,7 @@ func (s *selected) overlapping(req *Request, by selector) (replaced []string, fo
 		case !committed && (by.ReplacesAny || req.Kind == running.Data.Kind):
 			replaced = append(replaced, running.ID)
 		default:
-			found.Add(finding.Refuses.On(status.CutoverInProgress), running.ID)
+			found.Add(finding.Of(status.CutoverInProgress), running.ID)
 		}
 	}
 	return replaced, found

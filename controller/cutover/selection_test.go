@@ -23,7 +23,7 @@ func TestNoRemedySelectsMoreTopicsThanTheRequest(t *testing.T) {
 	for _, entry := range status.Catalogue() {
 		for _, in := range append(slices.Collect(maps.Keys(entry.In)), status.InCutover) {
 			var found finding.Set
-			found.AddTopic(finding.Refuses.On(entry.Code), "x", "")
+			found.AddTopic(finding.Of(entry.Code), "x", "")
 			texts.Procedures = []status.Procedure{in}
 			for _, line := range command.FindAllString(found.List(texts, finding.Refuses, finding.Fails)[0].Remedy, -1) {
 				require.Regexp(t, ` (list|describe|cancel|--topics '?x)\b`, line, entry.Code)

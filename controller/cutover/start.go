@@ -59,7 +59,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 			requested:  true,
 		},
 	}
-	if len(chosen.topics) == 0 && len(chosen.finished) > 0 && !next.notes.Blocks(req.Accept) {
+	if len(chosen.topics) == 0 && len(chosen.finished) > 0 && !next.notes.Blocks(req.Policy()) {
 		return next.repeat(ctx, chosen.earlierPlan(by))
 	}
 	next.notes = append(next.notes, opposingPromotes(current.pair.directions(), req)...)
@@ -107,7 +107,7 @@ func opposingPromotes(both directions, req *Request) (found finding.Set) {
 	}
 	for _, running := range both.opposite.plans.Running() {
 		if running.Data.Kind == Promote {
-			found.Add(finding.Refuses.On(status.CutoverInProgress), running.ID)
+			found.Add(finding.Of(status.CutoverInProgress), running.ID)
 		}
 	}
 	return found
@@ -119,8 +119,9 @@ type draft struct {
 	req      *Request
 	chosen   *selected
 	data     planData
-	replaced []string    // the IDs of the running plans that this plan cancels
-	notes    finding.Set // see attempt.notes
+	replaced []string       // the IDs of the running plans that this plan cancels
+	notes    finding.Set    // see attempt.notes
+	policy   finding.Policy // of the dry run
 }
 
 // applyRepeated makes the changes that a request can still make although its cutover is done.
@@ -142,24 +143,24 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	}
 
 	names := slices.Sorted(maps.Keys(d.chosen.finished))
-	warnings := slices.Concat(d.req.omissions(d.chosen), d.chosen.copyOnlyFindings(finding.Warns, d.chosen.copyOnly))
+	warnings := slices.Concat(d.req.omissions(d.chosen), d.chosen.copyOnlyFacts(d.chosen.copyOnly, ""))
 	if err := d.chosen.discoveryErr; err != nil && d.req.Kind == Promote {
-		warnings.Add(finding.Warns.On(status.TopicsOmitted), "{source} may have new topics: "+err.Error())
+		warnings.Add(finding.Of(status.TopicsOmitted), "{source} may have new topics: "+err.Error())
 	}
 	texts := d.data.Context()
 	if d.req.DryRun {
 		for _, id := range d.replaced { // an undo is moving the topics away
-			warnings.Add(finding.Warns.On(status.CutoverInProgress), id+", which this request would cancel")
+			warnings.Add(finding.Of(status.CutoverInProgress).In(status.CaseReplaced), id+", which this request would cancel")
 		}
 	}
 	for _, name := range names {
 		record := d.chosen.finished[name]
 		d.data.Topics[name] = observe.TopicOf(record)
 		if d.req.Reverse && !d.chosen.both.own.plans.Busy(name) { // the text says that the topic is not mirrored back
-			warnings.AddTopic(finding.Warns.On(status.AlreadyDone), name, "")
+			warnings.AddTopic(finding.Of(status.AlreadyDone), name, "")
 		}
 		if n := record.Written(); n > 0 {
-			warnings.AddTopic(finding.Warns.On(status.SourceWrittenAfterCutover), name, human.Plural(n, "offset"))
+			warnings.AddTopic(finding.Of(status.SourceWrittenAfterCutover), name, human.Plural(n, "offset"))
 		}
 	}
 	if earlier != nil && (earlier.State == planstate.Running || !d.req.NarrowerThan(earlier.Topics, names)) {
@@ -214,14 +215,14 @@ func (d *draft) selectGateways(ctx context.Context) error {
 	staying := d.chosen.stillMirrored()
 	switch {
 	case plain.Move.Back:
-		d.notes.Add(finding.Refuses.On(status.TopicUsedByGateway), "gateways "+human.FirstNames(view.IDs()))
+		d.notes.Add(finding.Of(status.TopicUsedByGateway), "gateways "+human.FirstNames(view.IDs()))
 	case owner == d.leader.registry && len(staying) == 0:
 		d.data.Gateways = gateways.Named(view.IDs())
 		d.data.Generation = view.Generation
 		d.data.WholeRoute = true // the topics that the clients create in the meantime must move too
 		d.data.Patterns = nil
 	case slices.ContainsFunc(staying, own.plans.Busy): // together, the plans could leave no topic
-		d.notes.Add(finding.Refuses.On(status.CutoverInProgress), "a route with gateways runs one cutover at a time")
+		d.notes.Add(finding.Of(status.CutoverInProgress), "a route with gateways runs one cutover at a time")
 	default:
 		observed, err := d.leader.observer.Logs(ctx, d.chosen.topics, observe.TargetOnly)
 		if err != nil {
@@ -242,7 +243,7 @@ func (d *draft) dryRun(ctx context.Context) (*storedPlan, error) {
 	try.discoveryErr = d.chosen.discoveryErr
 	try.notes = d.notes
 
-	if len(planned.Topics) > 0 && !d.notes.Blocks(d.req.Accept) {
+	if len(planned.Topics) > 0 && !d.notes.Blocks(try.policy) {
 		if err := try.procedure.dryRun(ctx, try); err != nil {
 			return nil, err
 		}
@@ -254,10 +255,11 @@ func (d *draft) dryRun(ctx context.Context) (*storedPlan, error) {
 		steps.companionChecker.previewCompanion(ctx, try)
 	}
 
-	d.notes = try.notes
+	d.notes = try.notes.Distinct(try.policy, try.found) // the steps report their own facts again
+	d.policy = try.policy
 	all := slices.Concat(try.notes, try.found)
-	planned.Blockers = all.List(d.data.Context(), finding.Refuses, finding.Fails)
-	planned.Warnings = all.List(d.data.Context(), finding.Warns, finding.Waits)
+	planned.Blockers = all.List(try.context(), finding.Refuses, finding.Fails)
+	planned.Warnings = all.List(try.context(), finding.Warns, finding.Waits)
 	if len(planned.Blockers) > 0 && d.data.movesClients() {
 		for i := range planned.Warnings {
 			if waitsForClient(planned.Warnings[i]) {
@@ -312,7 +314,9 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 	if data := &planned.Data; !data.procedure().KeepsForecast {
 		data.Report = Report{Clients: data.Clients, Decisions: data.Decisions, UniqueRecords: data.UniqueRecords}
 		data.GroupCount = 0
-		planned.Warnings = d.notes.List(data.Context(), finding.Warns, finding.Waits)
+		in := data.Context()
+		in.Policy = d.policy
+		planned.Warnings = d.notes.List(in, finding.Warns, finding.Waits)
 	}
 	timeout := cmp.Or(d.req.timeout(), d.leader.cfg.Timeout)
 	if err := d.leader.engine.Start(ctx, planned, string(d.req.Kind), timeout); err != nil {
@@ -360,7 +364,7 @@ func (d *draft) removeUnresponsive(ctx context.Context, data *planData) error {
 		return err
 	}
 	data.RemovedGateways = gateways.Named(ids)
-	removed := finding.Rule{Code: status.GatewayUnresponsive, Effect: finding.Warns, Resolved: true}
+	removed := finding.Reason{Code: status.GatewayUnresponsive, Resolved: true}
 	d.notes.AddResources(removed, ids, "it was removed, and must not start again with its old `--state`")
 	return nil
 }

@@ -189,9 +189,9 @@ func (w *readyWaiter) readyStep() step {
 		IfStopped:   withoutDrain,
 		Observe:     w.observeRunning,
 		Checks: []stepFunc{
-			pure(check.Drained),
+			pure(check.Mirroring),
 			w.companionChecker.checkCompanion,
-			checkRunningGroups,
+			pure(check.RunningGroups),
 			checkDiscovered,
 			w.clients.checkClientsAndBypass,
 			w.transactions.checkCoordinators,
@@ -225,21 +225,10 @@ func (w *readyWaiter) observeRunning(ctx context.Context, try *attempt) (*observ
 	return observed.WithGroups(synced), err
 }
 
-// checkRunningGroups checks the groups, and removes the findings that running clients cause and that a hold resolves.
-func checkRunningGroups(_ context.Context, try *attempt) error {
-	try.add(check.RunningGroups(try.undelayed()))
-	try.found = try.found.Without(status.Lagging)
-	if try.started() { // the step "drain" has the final warnings
-		try.found = slices.DeleteFunc(try.found, func(item finding.Item) bool { return item.Effect == finding.Warns })
-	}
-	return nil
-}
-
 // recheckBlockingLimits is like recheckLimits, but leaves the warnings to the step "drain", which has the last commits.
 func (c *limitChecker) recheckBlockingLimits(_ context.Context, try *attempt) error {
 	if try.started() {
-		found := c.limits(try, try.undelayed())
-		try.add(slices.DeleteFunc(found, func(item finding.Item) bool { return item.Effect == finding.Warns }))
+		try.add(c.limits(try, try.undelayed()).Obstacles(try.policy))
 	}
 	return nil
 }
@@ -255,7 +244,8 @@ func (c *clientChecker) checkClientsAndBypass(ctx context.Context, try *attempt)
 	// The writes are read before the surveys, which then list every producer that has used a gateway for them.
 	writes, producers, err := c.inspector.RecentWrites(ctx, try.undelayed())
 	if err != nil {
-		try.found.Add(finding.Warns.On(status.GatewayBypassed), "the producers cannot all be listed: "+err.Error())
+		unproven := finding.Of(status.GatewayBypassed).In(status.CaseUnproven)
+		try.found.Add(unproven, "the producers cannot all be listed: "+err.Error())
 	}
 	if !try.started() { // the step "drain" has the final warning
 		c.checkSequences(try, producers)
@@ -300,7 +290,7 @@ func (c *clientChecker) inspectClients(ctx context.Context, try *attempt) {
 	try.clients = c.inspector.Clients(ctx, try.undelayed(), gateways.Cutover{
 		Move:             try.procedure.Move,
 		Target:           try.data.Target,
-		Accepted:         try.data.Accept,
+		Policy:           try.policy,
 		Moves:            try.Plan.Active,
 		Effects:          effects,
 		GroupsUnknown:    !try.data.knowsGroups(),
@@ -309,12 +299,6 @@ func (c *clientChecker) inspectClients(ctx context.Context, try *attempt) {
 		Predicted:        try.data.Clients,
 	})
 	found, moves := gateways.CheckSwitch(try.clients)
-	if found.Has(status.OffsetsDiffer) { // the remedy for a cutover without gateways does not apply
-		try.found = try.found.Without(status.OffsetsDiffer)
-	}
-	if try.started() && try.procedure.Move.Forced {
-		found = gateways.InRunningFailover(found, moves)
-	}
 	try.add(found)
 	try.data.Clients = moves
 }
@@ -345,7 +329,7 @@ func (w *readyWaiter) awaitReady(ctx context.Context, try *attempt) error {
 			return err
 		}
 	}
-	awaitTransactions(try, lagging)
+	try.add(lagging)
 	reportAborted(try)
 
 	// A group member cannot commit in every phase of a rebalance. The wait is shorter if the operator has accepted that
@@ -374,7 +358,8 @@ func (w *readyWaiter) awaitLowLag(ctx context.Context, try *attempt) (finding.Se
 		if err != nil {
 			return nil, err
 		}
-		if lagging := check.CaughtUp(observed, source, try.memory.transactions.first); len(lagging) == 0 || last {
+		lagging := check.CaughtUp(observed, source, try.memory.transactions.first, openTransaction(try))
+		if len(lagging) == 0 || last {
 			return lagging, nil
 		}
 		backoff.Sleep(ctx, w.poll)
@@ -541,7 +526,7 @@ func (h *holder) commitDrained(ctx context.Context, try *attempt) error {
 		return err
 	}
 
-	try.found = append(try.found, incomplete.Except(try.found)...)
+	try.add(incomplete)
 	awaitMarkers(try, transactions)
 	try.observed = try.observed.WithGroups(synced)
 	try.add(check.ReleasedGroups(try.observed, leavesPending))
@@ -553,7 +538,7 @@ func (h *holder) commitDrained(ctx context.Context, try *attempt) error {
 	}
 	h.clients.checkSequences(try, input.Producers)
 	h.clients.inspectClients(ctx, try)
-	try.add(h.limitChecker.limits(try, try.observed).AsWarnings().Beyond(try.found)) // the step "ready" has waited for the blockers
+	try.add(h.limitChecker.limits(try, try.observed).In(status.CaseTooLate))
 
 	// The sequence numbers describe mirrored batches only if the logs have not grown in the meantime.
 	if err := h.checkLogEnds(ctx, try); err != nil || try.blocked() {
@@ -562,7 +547,7 @@ func (h *holder) commitDrained(ctx context.Context, try *attempt) error {
 	input.Now = time.Now()
 	try.memory.held.restoreProducers(input.Producers)
 	next := gateways.NextSwitch(h.registry.View(), try.observed, input)
-	try.add(gateways.LimitSequences(next).Except(try.found))
+	try.add(gateways.LimitSequences(next))
 	return h.registry.Commit(ctx, try.held, next)
 }
 

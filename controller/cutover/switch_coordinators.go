@@ -22,7 +22,7 @@ func (e *transactionEnder) listTransactions(ctx context.Context, try *attempt) (
 	all, err := e.source.Groups.OpenTransactions(ctx)
 	var incomplete finding.Set
 	if err != nil {
-		incomplete.Add(finding.Waits.On(status.TransactionsUnknown).UnlessAccepted(), err.Error())
+		incomplete.Add(finding.Of(status.TransactionsUnknown), err.Error())
 	}
 
 	topics := try.Names()
@@ -43,16 +43,14 @@ func (e *transactionEnder) listTransactions(ctx context.Context, try *attempt) (
 // awaitMarkers blocks the step until the transactions have ended. It omits the partitions that a producer without a
 // gateway has written during the hold, because the switch does not wait for that producer.
 func awaitMarkers(try *attempt, transactions []groups.Transaction) {
-	var found finding.Set
 	for _, transaction := range transactions {
 		detail := fmt.Sprintf("transactional ID %.255s", transaction.TransactionalID)
 		for _, p := range transaction.Partitions {
 			if log := try.memory.held[p]; log == nil || !log.bypassed {
-				found.AddPartition(finding.Waits.On(status.OpenTransaction), p, detail)
+				try.found.AddPartition(openTransaction(try), p, detail)
 			}
 		}
 	}
-	awaitTransactions(try, found)
 }
 
 // checkCoordinators finds a failing coordinator before any client is paused. It also warns if ListTransactions omits the
@@ -66,7 +64,8 @@ func (e *transactionEnder) checkCoordinators(ctx context.Context, try *attempt) 
 		ids = append(ids, client.TransactionalIDs...)
 	}
 	if err := e.source.Groups.CheckTransactionAccess(ctx, ids); err != nil {
-		try.found.AddSubject(finding.Warns.On(status.TransactionsUnknown), status.ScopeResource, "cluster "+e.source.Name, err.Error())
+		denied := finding.Of(status.TransactionsUnknown).In(status.CaseDenied)
+		try.found.AddSubject(denied, status.ScopeResource, "cluster "+e.source.Name, err.Error())
 	}
 	return nil
 }

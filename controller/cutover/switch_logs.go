@@ -7,7 +7,6 @@ import (
 	"maps"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
-	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -88,9 +87,9 @@ func (h *holder) checkLogEnds(ctx context.Context, try *attempt) (err error) {
 			try.add(check.Replicated(observed, partition, end.Offset))
 		}
 	}
-	awaitTransactions(try, check.OpenTransactions(observed.OpenTransactions(), finding.Waits))
+	try.add(check.OpenTransactions(observed.OpenTransactions(), openTransaction(try)))
 
 	first, err := logscan.FirstRecords(ctx, h.source.Client, grown) // a late transaction marker is harmless
-	try.found = append(try.found, check.WrittenDuringHold(observed, first).Except(try.found)...)
+	try.add(check.WrittenDuringHold(observed, first))
 	return err
 }

@@ -37,17 +37,14 @@ type openTransactions struct {
 	aborted    map[string][]string // the transactional IDs, by step
 }
 
-// awaitTransactions adds findings to the attempt. Accepting open_transaction only allows the switch to abort a
-// transaction, so that finding blocks the step until the transaction has ended. For the same reason,
-// route.readiness.ignore does not apply.
-func awaitTransactions(try *attempt, found finding.Set) {
-	for _, item := range found {
-		if item.Code == status.OpenTransaction {
-			item.Acceptable = !try.started() || !try.accepts(item.Code)
-			item.Case = status.CaseAbortable
-		}
-		try.found = append(try.found, item)
+// openTransaction returns the reason for a transaction that a switch waits for. Accepting open_transaction only allows the
+// switch to abort the transaction. A running plan that has this permission therefore still waits until it has ended.
+func openTransaction(try *attempt) finding.Reason {
+	reason := finding.Reason{Code: status.OpenTransaction, Remedy: status.CaseAbortable}
+	if try.started() && try.accepts(status.OpenTransaction) {
+		return reason
 	}
+	return reason.In(status.CaseAbortable)
 }
 
 // transactionEnder waits for the open transactions on the source before a switch, or aborts them.
@@ -62,7 +59,7 @@ type transactionEnder struct {
 // previewTransactions lists the transactions that the switch would wait for. They cannot block the start, so a request
 // without other blockers does not spend the time.
 func (e *transactionEnder) previewTransactions(ctx context.Context, try *attempt) error {
-	if try.request.DryRun || try.blocked() || try.notes.Blocks(try.data.Accept) {
+	if try.request.DryRun || try.blocked() || try.notes.Blocks(try.policy) {
 		e.addStalled(ctx, try)
 	}
 	return nil
@@ -79,13 +76,13 @@ func (e *transactionEnder) recheckTransactions(ctx context.Context, try *attempt
 
 func (e *transactionEnder) addStalled(ctx context.Context, try *attempt) {
 	stalled := e.reader.stalledTransactions(ctx, try.undelayed(), transactionGrace)
-	effect := finding.Waits
+	reason := openTransaction(try)
 	for p := range stalled {
 		if !try.started() && status.Has(try.observed.Reported(p).Conditions, status.TransactionStalled) {
-			effect = finding.Delays // Plan.Obstacles then counts the wait as a lasting one, and the dry run fails
+			reason.Case = status.CaseAbortableStalled // Plan.Obstacles then counts the wait as a lasting one, and the dry run fails
 		}
 	}
-	awaitTransactions(try, check.OpenTransactions(stalled, effect))
+	try.add(check.OpenTransactions(stalled, reason))
 }
 
 // finishTransactions runs the phase HoldTransactions.
@@ -100,16 +97,16 @@ func (e *transactionEnder) finishTransactions(ctx context.Context, try *attempt)
 
 	view, err := advanceHold(ctx, e.registry, try, clientswitch.HoldTransactions, clientswitch.HoldGroups)
 	if err != nil {
-		awaitTransactions(try, known.unfinished) // a timeout must name them, even if each attempt changes the list
+		try.add(known.unfinished) // a timeout must name them, even if each attempt changes the list
 		return err
 	}
 	producers, err := e.producersInTransaction(ctx, try)
 	if err != nil {
 		return err
 	}
-	found, finishing := gateways.CheckTransactions(view, producers)
+	found, finishing := gateways.CheckTransactions(view, producers, openTransaction(try))
 	known.unfinished = found
-	awaitTransactions(try, found)
+	try.add(found)
 
 	// A listed producer may begin another transaction, so only a confirmed empty list proves that none is open.
 	if len(finishing)+len(view.Hold.Finishing) == 0 {
@@ -148,7 +145,7 @@ func (e *transactionEnder) producersInTransaction(
 		}
 	}
 	listed, incomplete := e.listTransactions(ctx, try)
-	try.found = append(try.found, incomplete.Except(try.found)...)
+	try.add(incomplete)
 	for _, transaction := range listed {
 		producer := clientswitch.Producer{ID: transaction.ProducerID, Epoch: transaction.Epoch}
 		for _, p := range transaction.Partitions {
@@ -217,7 +214,7 @@ func reportLeftOpen(try *attempt, view *gateways.View) {
 	_, reported := view.InHold()
 	for _, open := range reported {
 		if !aborted[open.TransactionalID] {
-			try.found.Add(finding.Waits.On(status.OpenTransaction).UnlessAccepted(),
+			try.found.Add(finding.Of(status.OpenTransaction).In(status.CaseAbortable),
 				fmt.Sprintf("the transaction of %.255s has no mirrored partition, and was not aborted", open.TransactionalID))
 		}
 	}
@@ -227,7 +224,7 @@ func reportLeftOpen(try *attempt, view *gateways.View) {
 func (e *transactionEnder) abortTransactions(ctx context.Context, try *attempt, producerIDs []int64) {
 	aborted, err := e.source.Groups.AbortTransactions(ctx, producerIDs)
 	if err != nil {
-		try.found.Add(finding.Waits.On(status.OpenTransaction), "the abort has failed: "+err.Error())
+		try.found.Add(finding.Of(status.OpenTransaction), "the abort has failed: "+err.Error())
 	}
 	if len(aborted) == 0 {
 		return
@@ -246,8 +243,8 @@ func (e *transactionEnder) abortTransactions(ctx context.Context, try *attempt, 
 
 // reportAborted warns of the transactions that the attempts of this step have aborted.
 func reportAborted(try *attempt) {
-	rule := finding.Waits.On(status.OpenTransaction).UnlessAccepted()
+	reason := finding.Of(status.OpenTransaction).In(status.CaseAbortable)
 	for _, id := range try.memory.transactions.aborted[try.Step.Name] {
-		try.found.AddSubject(rule, status.ScopeResource, fmt.Sprintf("%.255s", id), "its transaction was aborted")
+		try.found.AddSubject(reason, status.ScopeResource, fmt.Sprintf("%.255s", id), "its transaction was aborted")
 	}
 }

@@ -146,13 +146,13 @@ func (c *undoChecker) checkResumable(ctx context.Context, try *attempt) error {
 
 	others := c.topology.Others()
 	if others.Unknown != nil {
-		try.found.Add(finding.Waits.On(status.RoutesUnknown), others.Unknown.Error())
+		try.found.Add(finding.Of(status.RoutesUnknown), others.Unknown.Error())
 	}
 	try.add(check.Resumable(try.measured, others.Writers))
 	for _, name := range try.measured.Names() {
 		// The next step would retry such an error without a limit.
 		if err := c.selection.Permit(name, try.measured.Topics[name].Target); err != nil {
-			try.found.AddTopic(finding.Fails.On(status.TopicNotAllowed), name, err.Error())
+			try.found.AddTopic(finding.Of(status.TopicNotAllowed), name, err.Error())
 		}
 	}
 	return nil

@@ -48,11 +48,12 @@ func Messages(all []Finding) string {
 
 // Context is what the effects and the texts of findings depend on.
 type Context struct {
+	Policy
+
 	Route          string   // the name of the route, for commands whose scope names no other
 	Source, Target string   // the names of the clusters
 	Reverses       bool     // the source becomes the standby
 	Gateways       []string // the IDs of the gateways that the plan moves
-	Accepted       status.Accepted
 	// Command is the operator's command. Its patterns limit the commands that name no topics.
 	Command cmdline.Cutover
 	// Procedures selects the texts of the catalogue; see status.Entry.TextIn.
@@ -88,30 +89,34 @@ func (c Context) withClusters(text string) string {
 // maxExamples is the number of subjects that a message names.
 const maxExamples = 10
 
-// describe combines the items of one rule.
-func (c Context) describe(rule Rule, items []Item) Finding {
-	found := Finding{Condition: rule.Code.OfRoute(""), Effect: rule.EffectWith(c.Accepted), Acceptable: rule.Acceptable && rule.Code.Risk() != ""}
-	if found.Acceptable {
-		found.Risk = rule.Code.Risk()
-		found.Accepted = found.Effect != rule.Effect
+// describe combines the facts of one reason.
+func (c Context) describe(reason Reason, ruled ruling, facts []Fact) Finding {
+	found := Finding{
+		Condition:  reason.Code.OfRoute(""),
+		Effect:     ruled.effect,
+		Acceptable: ruled.acceptable,
+		Accepted:   ruled.accepted,
 	}
-	scope := cmdline.Scope{Route: rule.Route, Target: rule.To}
+	if found.Acceptable {
+		found.Risk = reason.Code.Risk()
+	}
+	scope := cmdline.Scope{Route: reason.Route, Target: reason.To}
 	var examples []example
 	subjectBytes := 0
-	for _, item := range items {
-		scope.Topics = append(scope.Topics, item.topicsForCommands()...)
-		if item.Subject != "" {
-			found.Scope = item.Scope
+	for _, fact := range facts {
+		scope.Topics = append(scope.Topics, fact.topicsForCommands()...)
+		if fact.Subject != "" {
+			found.Scope = fact.Scope
 			found.Count++
-			size := storedSize(item.Subject)
+			size := storedSize(fact.Subject)
 			fits := len(found.Subjects) < status.MaxSubjects && subjectBytes+size <= maxSubjectBytes
 			if fits || found.Count == 1 { // a condition with a count always has a subject
 				subjectBytes += size
-				found.Subjects = append(found.Subjects, shorten(item.Subject, maxSubjectBytes))
+				found.Subjects = append(found.Subjects, shorten(fact.Subject, maxSubjectBytes))
 			}
 		}
-		if item.Subject+item.Detail != "" && len(examples) < maxExamples {
-			examples = append(examples, example{shorten(item.Subject, maxNameBytes), shorten(item.Detail, maxDetailBytes)})
+		if fact.Subject+fact.Detail != "" && len(examples) < maxExamples {
+			examples = append(examples, example{shorten(fact.Subject, maxNameBytes), shorten(fact.Detail, maxDetailBytes)})
 		}
 	}
 	found.Message = c.withClusters(joinExamples(examples))
@@ -119,21 +124,21 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 		found.Message += fmt.Sprintf(" and %d more", found.Count-maxExamples)
 	}
 
-	text := rule.Code.Entry().TextIn(c.Procedures...)
-	if rule.OfStatus {
-		text = rule.Code.Entry().Text()
+	text := reason.Code.Entry().TextIn(c.Procedures...)
+	if reason.OfStatus {
+		text = reason.Code.Entry().Text()
 	}
-	found.Summary = strings.ReplaceAll(c.withClusters(text.Summary), "{name}", rule.Name)
-	if found.Accepted || rule.Resolved {
+	found.Summary = strings.ReplaceAll(c.withClusters(text.Summary), "{name}", reason.Name)
+	if found.Accepted || reason.Resolved {
 		return found
 	}
 
-	remedy := cmp.Or(rule.Code.Entry().Cases[rule.Case], text.Remedy)
-	remedy = found.FillSubject(c.fillRemedy(remedy, scope, items))
+	remedy := cmp.Or(reason.Code.Entry().Cases[cmp.Or(reason.Remedy, reason.Case)], text.Remedy)
+	remedy = found.FillSubject(c.fillRemedy(remedy, scope, facts))
 	if found.Scope != status.ScopeResource {
 		remedy = cmdline.WithGateways(remedy, c.Gateways...)
 	}
-	found.Remedy = strings.NewReplacer("{to_source}", rule.ToSource, "{to_target}", rule.ToTarget).Replace(remedy)
+	found.Remedy = strings.NewReplacer("{to_source}", reason.ToSource, "{to_target}", reason.ToTarget).Replace(remedy)
 	found.Commands = cmdline.Commands(found.Remedy)
 	if found.Acceptable {
 		found.Remedy += " To continue anyway, add `--accept " + string(found.Risk) + "`."
@@ -142,31 +147,31 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 }
 
 // topicsForCommands returns Topics, or else the subject if that is a topic.
-func (i *Item) topicsForCommands() []string {
-	if len(i.Topics) == 0 && i.Scope == status.ScopeTopic {
-		return []string{i.Subject}
+func (f *Fact) topicsForCommands() []string {
+	if len(f.Topics) == 0 && f.Scope == status.ScopeTopic {
+		return []string{f.Subject}
 	}
-	return i.Topics
+	return f.Topics
 }
 
 // fillRemedy is like Fill. A command takes only one group, so it gets the first group with that group's topics.
-func (c Context) fillRemedy(remedy string, scope cmdline.Scope, items []Item) string {
-	first := slices.IndexFunc(items, func(item Item) bool {
-		return item.Scope == status.ScopeGroup && item.Subject != ""
+func (c Context) fillRemedy(remedy string, scope cmdline.Scope, facts []Fact) string {
+	first := slices.IndexFunc(facts, func(fact Fact) bool {
+		return fact.Scope == status.ScopeGroup && fact.Subject != ""
 	})
 	if first < 0 || !strings.Contains(remedy, " GROUP") {
 		return c.Fill(remedy, scope)
 	}
 
-	if len(items) > 1 {
+	if len(facts) > 1 {
 		remedy += " Do the same for the other groups."
 	}
-	scope.Topics = items[first].Topics
-	return cmdline.WithGroup(c.Fill(remedy, scope), items[first].Subject)
+	scope.Topics = facts[first].Topics
+	return cmdline.WithGroup(c.Fill(remedy, scope), facts[first].Subject)
 }
 
 // merge adds a finding, or combines it with one that has the same texts. For example, both the inventory and the
-// clients of a gateway can reveal a group that is not synced, and their rules differ only in the effect.
+// clients of a gateway can reveal a group that is not synced, and their facts differ only in the effect.
 func merge(all []Finding, next Finding) []Finding {
 	at := slices.IndexFunc(all, func(known Finding) bool {
 		sameTexts := known.Summary == next.Summary && known.Remedy == next.Remedy
@@ -199,6 +204,6 @@ func (e *RefusedError) Error() string { return Messages(e.Blockers) }
 // Refusal returns a *RefusedError with one blocker. Its texts name the clusters by their roles.
 func Refusal(routeName string, code status.Code, detail string, in ...status.Procedure) error {
 	var found Set
-	found.Add(Refuses.On(code), detail)
+	found.Add(Of(code), detail)
 	return &RefusedError{found.List(Context{Route: routeName, Procedures: in}, Refuses, Fails)}
 }

@@ -8,118 +8,117 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Set is the result of checks, in the order in which they have found the items. Sets are combined with append.
-type Set []Item
+// Reason is a kind of fact. The subjects with the same reason are listed as one Finding.
+type Reason struct {
+	Code status.Code
+	// Case selects another effect or another remedy of the code, if the code has one for that case.
+	Case status.Case
+	// Remedy replaces Case in the selection of the remedy.
+	Remedy status.Case
+	// Resolved is true if the operator has already decided about the fact, for example by requesting it. Such a fact only
+	// warns, and has no remedy.
+	Resolved bool
+	// OfStatus is true for a condition of the status. It keeps its texts, because those for cutovers describe what a
+	// step has found.
+	OfStatus bool
+	// Name replaces {name} in the texts of the code, and Route is the value of --route in their commands.
+	Name, Route string
+	// To replaces the target of the plan as the value of --to.
+	To string
+	// ToSource and ToTarget replace {to_source} and {to_target} in the remedy of the case.
+	ToSource, ToTarget string
+}
 
-// Item is one subject of a finding.
-type Item struct {
-	Rule
+// Of returns the reason with a code.
+func Of(code status.Code) Reason { return Reason{Code: code} }
+
+// In returns the reason in one of its cases.
+func (r Reason) In(one status.Case) Reason {
+	r.Case = one
+	return r
+}
+
+// AboutRoute returns the reason for a fact whose texts refer to a route.
+func (r Reason) AboutRoute(id route.ID) Reason {
+	r.Name = id.Name
+	r.Route = id.Name
+	return r
+}
+
+// Fact is what a check has found about one subject.
+type Fact struct {
+	Reason
 
 	Scope   status.Scope
-	Subject string   // empty if the item concerns the whole route
+	Subject string   // empty if the fact concerns the whole route
 	Detail  string   // may be empty, and may have the placeholders {source} and {target}
-	Topics  []string // the topics that the item delays, and that the commands of its remedy name
+	Topics  []string // the topics that the fact concerns, and that the commands of its remedy name
 }
 
-// Add records a finding of the whole route.
-func (s *Set) Add(r Rule, detail string) { s.AddSubject(r, status.ScopeRoute, "", detail) }
+// Set is the result of checks, in the order in which they have found the facts. Sets are combined with append.
+type Set []Fact
 
-// AddTopic records a finding of a topic.
-func (s *Set) AddTopic(r Rule, topic, detail string) {
-	*s = append(*s, Item{r, status.ScopeTopic, topic, detail, []string{topic}})
+// Add records a fact of the whole route.
+func (s *Set) Add(r Reason, detail string) { s.AddSubject(r, status.ScopeRoute, "", detail) }
+
+// AddTopic records a fact of a topic.
+func (s *Set) AddTopic(r Reason, topic, detail string) {
+	*s = append(*s, Fact{r, status.ScopeTopic, topic, detail, []string{topic}})
 }
 
-// AddPartition records a finding of a partition.
-func (s *Set) AddPartition(r Rule, p route.Partition, detail string) {
-	*s = append(*s, Item{r, status.ScopePartition, p.String(), detail, []string{p.Topic}})
+// AddPartition records a fact of a partition.
+func (s *Set) AddPartition(r Reason, p route.Partition, detail string) {
+	*s = append(*s, Fact{r, status.ScopePartition, p.String(), detail, []string{p.Topic}})
 }
 
-// AddGroup records a finding of a consumer group.
-func (s *Set) AddGroup(r Rule, group, detail string) {
+// AddGroup records a fact of a consumer group.
+func (s *Set) AddGroup(r Reason, group, detail string) {
 	s.AddSubject(r, status.ScopeGroup, group, detail)
 }
 
-// AddResources records a finding for each of some other things, such as gateways.
-func (s *Set) AddResources(r Rule, names []string, detail string) {
+// AddResources records a fact for each of some other things, such as gateways.
+func (s *Set) AddResources(r Reason, names []string, detail string) {
 	for _, name := range names {
 		s.AddSubject(r, status.ScopeResource, name, detail)
 	}
 }
 
 // AddCondition records the subjects and the message of a condition that another package has found.
-func (s *Set) AddCondition(r Rule, c *status.Condition) {
+func (s *Set) AddCondition(r Reason, c *status.Condition) {
 	s.AddSubject(r, c.Scope, strings.Join(c.Subjects, ", "), c.Message)
 }
 
-// AddSubject records a finding that delays no single topic.
-func (s *Set) AddSubject(r Rule, scope status.Scope, subject, detail string) {
-	*s = append(*s, Item{Rule: r, Scope: scope, Subject: subject, Detail: detail})
+// AddSubject records a fact that concerns no single topic.
+func (s *Set) AddSubject(r Reason, scope status.Scope, subject, detail string) {
+	*s = append(*s, Fact{Reason: r, Scope: scope, Subject: subject, Detail: detail})
 }
 
-// Has reports whether an item has one of the codes.
+// Has reports whether a fact has one of the codes.
 func (s Set) Has(codes ...status.Code) bool {
-	return slices.ContainsFunc(s, func(item Item) bool { return slices.Contains(codes, item.Code) })
+	return slices.ContainsFunc(s, func(fact Fact) bool { return slices.Contains(codes, fact.Code) })
 }
 
-// Without returns the items that have other codes.
-func (s Set) Without(codes ...status.Code) Set {
-	return slices.DeleteFunc(slices.Clone(s), func(item Item) bool { return slices.Contains(codes, item.Code) })
-}
-
-// key identifies an item, whatever its effect.
-type key struct {
-	code    status.Code
-	subject string
-}
-
-// Except returns the items whose code and subject no item of another set has.
-func (s Set) Except(other Set) Set {
-	known := make(map[key]bool, len(other))
-	for i := range other {
-		known[key{other[i].Code, other[i].Subject}] = true
-	}
-	return slices.DeleteFunc(slices.Clone(s), func(item Item) bool { return known[key{item.Code, item.Subject}] })
-}
-
-// Beyond returns the items that add to another set: those with a new code, the blockers of which that set only warns, and
-// other groups, users and ACLs. Topics are not compared, because one check may name a topic, and another its partitions.
-func (s Set) Beyond(other Set) Set {
-	blocks := map[status.Code]bool{}
-	subjects := map[key]bool{}
-	for i := range other {
-		item := &other[i]
-		blocks[item.Code] = blocks[item.Code] || item.Effect != Warns
-		if item.comparedBySubject() {
-			subjects[key{item.Code, item.Subject}] = true
+// Topics returns the topics that the facts concern.
+func (s Set) Topics() map[string]bool {
+	topics := map[string]bool{}
+	for i := range s {
+		for _, name := range s[i].Topics {
+			topics[name] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(s), func(item Item) bool {
-		if item.comparedBySubject() && !subjects[key{item.Code, item.Subject}] {
-			return false
-		}
-		blocking, known := blocks[item.Code]
-		return blocking || known && item.Effect == Warns
-	})
+	return topics
 }
 
-func (i *Item) comparedBySubject() bool {
-	ofAccess := i.Code == status.ACLNotOnTarget || i.Code == status.AccessDeniedOnTarget || i.Code == status.ScramUserMissing
-	return ofAccess || i.Scope == status.ScopeGroup
-}
-
-// Ignoring returns the items with warnings in place of the acceptable blockers that route.readiness.ignore covers.
-func (s Set) Ignoring(entries []status.Ignore) Set {
+// In returns the facts in one case. It is for a caller that knows a circumstance which the check does not know.
+func (s Set) In(one status.Case) Set {
 	next := slices.Clone(s)
 	for i := range next {
-		if item := &next[i]; item.Acceptable && status.Ignored(entries, item.condition()) {
-			item.Effect = Warns
-			item.Acceptable = false
-		}
+		next[i].Case = one
 	}
 	return next
 }
 
-// Conditions returns one condition of the status for each item.
+// Conditions returns one condition of the status for each fact.
 func (s Set) Conditions(in Context) (all []status.Condition) {
 	for i := range s {
 		condition := s[i].condition()
@@ -129,67 +128,9 @@ func (s Set) Conditions(in Context) (all []status.Condition) {
 	return all
 }
 
-func (i *Item) condition() status.Condition {
-	if i.Subject == "" {
-		return i.Code.OfRoute(i.Detail)
+func (f *Fact) condition() status.Condition {
+	if f.Subject == "" {
+		return f.Code.OfRoute(f.Detail)
 	}
-	return i.Code.Of(i.Scope, i.Subject, i.Detail).For(i.Topics...)
-}
-
-// UnlessAccepted returns the items as acceptable ones.
-func (s Set) UnlessAccepted() Set {
-	next := slices.Clone(s)
-	for i := range next {
-		next[i].Acceptable = true
-	}
-	return next
-}
-
-// Blocks reports whether a finding keeps all topics at their step.
-func (s Set) Blocks(accepted status.Accepted) bool {
-	return slices.ContainsFunc(s, func(item Item) bool { return item.EffectWith(accepted).AtLeast(Waits) })
-}
-
-// Delayed returns the topics that wait while the other topics continue.
-func (s Set) Delayed(accepted status.Accepted) map[string]bool {
-	topics := map[string]bool{}
-	for _, item := range s {
-		if item.EffectWith(accepted) != Delays {
-			continue
-		}
-		for _, name := range item.Topics {
-			topics[name] = true
-		}
-	}
-	return topics
-}
-
-// List returns the findings whose effect in a plan is in the range from weakest to strongest, inclusive.
-func (s Set) List(in Context, weakest, strongest Effect) []Finding {
-	var rules []Rule
-	items := map[Rule][]Item{}
-	for _, item := range s {
-		if items[item.Rule] == nil {
-			rules = append(rules, item.Rule)
-		}
-		items[item.Rule] = append(items[item.Rule], item)
-	}
-
-	all := []Finding{}
-	for _, rule := range rules {
-		if effect := rule.EffectWith(in.Accepted); effect.AtLeast(weakest) && strongest.AtLeast(effect) {
-			all = merge(all, in.describe(rule, items[rule]))
-		}
-	}
-	return all
-}
-
-// AsWarnings returns the items with the effect Warns.
-func (s Set) AsWarnings() Set {
-	next := slices.Clone(s)
-	for i := range next {
-		next[i].Effect = Warns
-		next[i].Acceptable = false
-	}
-	return next
+	return f.Code.Of(f.Scope, f.Subject, f.Detail).For(f.Topics...)
 }

@@ -55,7 +55,7 @@ func (a admission) reject(code status.Code, subject, used, sentence string) {
 		a.note(needsRestart, sentence)
 		return
 	}
-	a.block(a.unlessClosed(a.needsOldCluster(code), used), status.ScopeResource, subject, needsRestart, sentence)
+	a.block(a.unlessClosed(ofClient(code), used), status.ScopeResource, subject, needsRestart, sentence)
 }
 
 func (a admission) checkVersions() {

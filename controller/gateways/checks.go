@@ -31,25 +31,34 @@ func problemConditions(view *View, instances []*contact) (all []status.Condition
 	return all
 }
 
-// checkUsable lists the gateways that are unresponsive or misconfigured. Any holder of the token can cause that, so the
-// blockers are acceptable.
-func checkUsable(view *View) (found finding.Set) {
+// withProblem lists the gateways for which problemConditions has the code of a reason.
+func withProblem(view *View, problem finding.Reason) (found finding.Set) {
 	usable := slices.DeleteFunc(view.instances(), view.claimsLoss)
-	for _, problem := range problemConditions(view, usable) {
-		found.AddCondition(finding.Refuses.On(problem.Code).UnlessAccepted(), &problem)
+	for _, condition := range problemConditions(view, usable) {
+		if condition.Code == problem.Code {
+			found.AddCondition(problem, &condition)
+		}
 	}
-	ahead := union(view.aheadOfState(true), view.where(view.claimsLoss))
-	found.AddResources(finding.Refuses.On(status.GatewayMisconfigured).UnlessAccepted(), ahead, lostState)
 	return found
 }
 
-func checkSurveyed(view *View) (found finding.Set) {
-	rule := finding.Refuses.On(status.GatewayUnresponsive).UnlessAccepted()
-	found.AddResources(rule, view.Unsurveyed(), "it has not listed its clients")
+// checkResponsive lists the gateways that do not report, or that have not listed their clients.
+func checkResponsive(view *View) finding.Set {
+	reason := finding.Of(status.GatewayUnresponsive)
+	found := withProblem(view, reason)
+	found.AddResources(reason, view.Unsurveyed(), "it has not listed its clients")
 	return found
 }
 
-// CheckMissing warns of the unregistered gateways that may still forward to the old cluster. The switch that ends the
+// checkConfigured lists the gateways that are misconfigured. resolved is finding.Reason.Resolved.
+func checkConfigured(view *View, resolved bool) finding.Set {
+	reason := finding.Reason{Code: status.GatewayMisconfigured, Resolved: resolved}
+	found := withProblem(view, reason)
+	found.AddResources(reason, union(view.aheadOfState(true), view.where(view.claimsLoss)), lostState)
+	return found
+}
+
+// CheckMissing lists the unregistered gateways that may still forward to the old cluster. The switch that ends the
 // given generation does not wait for them.
 func CheckMissing(view *View, generation int32) (found finding.Set) {
 	var removed, replaced []string
@@ -70,15 +79,15 @@ func CheckMissing(view *View, generation int32) (found finding.Set) {
 		}
 	}
 
-	rule := finding.Warns.On(status.GatewayMissing)
-	found.AddResources(rule, union(replaced, nil), "another process has taken its ID, and only its `--state` could prove a restart")
-	found.AddResources(rule, union(removed, nil), "it was removed while it was unresponsive, and has not returned")
-	found.AddResources(rule, view.aheadOfState(false), "it reports a client switch that the route's state lacks, without proof")
+	reason := finding.Of(status.GatewayMissing)
+	found.AddResources(reason, union(replaced, nil), "another process has taken its ID, and only its `--state` could prove a restart")
+	found.AddResources(reason, union(removed, nil), "it was removed while it was unresponsive, and has not returned")
+	found.AddResources(reason, view.aheadOfState(false), "it reports a client switch that the route's state lacks, without proof")
 	if omitted {
-		found.Add(rule, "more gateways were removed than can be listed; the ID '*' selects all of them")
+		found.Add(reason, "more gateways were removed than can be listed; the ID '*' selects all of them")
 	}
 	if len(view.Instances) >= maxInstances {
-		found.Add(rule, fmt.Sprintf("the route has %d gateways, so no further gateway can register", maxInstances))
+		found.Add(reason, fmt.Sprintf("the route has %d gateways, so no further gateway can register", maxInstances))
 	}
 	return found
 }
@@ -94,9 +103,14 @@ func CheckSwitch(clients *Clients) (finding.Set, []clientswitch.Move) {
 }
 
 func checkSwitch(clients *Clients) (finding.Set, []clientswitch.Move) {
-	found := checkUsable(clients.view)
-	found.AddResources(finding.Warns.On(status.GatewayUnverified), clients.view.Unverified(), "")
-	found.AddResources(finding.Warns.On(status.GatewayIDShared), clients.view.SharedIDs(), "")
+	var found finding.Set
+	running := clients.cutover.inRunningFailover()
+	if !running { // the hold finds the gateways that do not respond
+		found = checkResponsive(clients.view)
+	}
+	found = append(found, checkConfigured(clients.view, running)...)
+	found.AddResources(finding.Of(status.GatewayUnverified), clients.view.Unverified(), "")
+	found.AddResources(finding.Of(status.GatewayIDShared), clients.view.SharedIDs(), "")
 	found = append(found, checkListComplete(clients.view)...)
 	ofClients, moves := outcomes(clients)
 	return append(found, ofClients...), moves
@@ -104,19 +118,19 @@ func checkSwitch(clients *Clients) (finding.Set, []clientswitch.Move) {
 
 // CheckUnused checks that no client of a gateway uses the topics of a plan that does not move the clients.
 func CheckUnused(view *View, observed *observe.Observation) finding.Set {
-	found := slices.Concat(checkUsable(view).Without(status.GatewayMisconfigured), checkSurveyed(view))
-	found = append(found, Users(finding.Refuses.On(status.TopicUsedByGateway).UnlessAccepted(), view, observed, Move{})...)
-	found.AddResources(finding.Refuses.On(status.GatewayClientsUnknown).UnlessAccepted(), view.MayLackClients(), "")
+	found := checkResponsive(view)
+	found = append(found, Users(finding.Of(status.TopicUsedByGateway), view, observed, Move{})...)
+	found.AddResources(finding.Of(status.GatewayClientsUnknown), view.MayLackClients(), "")
 	return found
 }
 
 // Users lists the clients that use the observed topics. That includes a client without a connection, which may be waiting
 // for a cluster that is down.
-func Users(rule finding.Rule, view *View, observed *observe.Observation, move Move) (found finding.Set) {
+func Users(reason finding.Reason, view *View, observed *observe.Observation, move Move) (found finding.Set) {
 	for _, client := range topicNamer(observed, move)(view.Clients()) {
 		for _, name := range topicsInUse(&client) {
 			if observed.Selects(name) {
-				found.AddTopic(rule, name, clientName(&client))
+				found.AddTopic(reason, name, clientName(&client))
 			}
 		}
 	}
@@ -136,7 +150,7 @@ func CheckBypass(clients *Clients, writes Writes) finding.Set {
 			}
 		}
 	}
-	direct := finding.Waits.On(status.GroupBypassesGateway).UnlessAccepted()
+	direct := finding.Of(status.GroupBypassesGateway)
 	for _, member := range Unreleased(connected, clients.members) {
 		found.AddGroup(direct, member.Group, "member "+shownMemberID(member.ID))
 	}
@@ -149,7 +163,7 @@ func CheckBypass(clients *Clients, writes Writes) finding.Set {
 func bypassingProducers(clients *Clients, writes Writes) (found finding.Set) {
 	known := producerIDs(clients.list)
 	since := clients.view.ObservedSince()
-	unproven := finding.Warns.On(status.GatewayBypassed)
+	unproven := finding.Of(status.GatewayBypassed).In(status.CaseUnproven)
 	writers := slices.SortedFunc(maps.Keys(writes), func(a, b writer) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id))
 	})
@@ -167,7 +181,7 @@ func bypassingProducers(clients *Clients, writes Writes) (found finding.Set) {
 		case !listed && latest.ended:
 			found.AddPartition(unproven, latest.partition, "a transaction of "+producer+" has recently ended")
 		case !listed && latest.at.After(since):
-			found.AddPartition(finding.Refuses.On(status.GatewayBypassed).UnlessAccepted(), latest.partition,
+			found.AddPartition(finding.Of(status.GatewayBypassed), latest.partition,
 				producer+" at "+latest.at.UTC().Format(time.RFC3339))
 		case !listed:
 			found.AddPartition(unproven, latest.partition, producer+" wrote before a gateway started or stopped")
@@ -185,7 +199,7 @@ const (
 	consumerReleaseTime = 5750 * time.Millisecond
 )
 
-// CheckReleased waits for the members that have not released their partitions in a hold of the given age. described and
+// CheckReleased lists the members that have not released their partitions in a hold of the given age. described and
 // err are the result of Cluster.Members.
 func CheckReleased(view *View, described map[string][]groups.Member, err error, age time.Duration) (found finding.Set) {
 	reported, _ := view.InHold()
@@ -196,29 +210,33 @@ func CheckReleased(view *View, described map[string][]groups.Member, err error, 
 	}
 	slow := slices.ContainsFunc(unreleased, func(m clientswitch.Member) bool { return slowGroups[m.Group] })
 
-	rule := finding.Waits.On(status.GroupKeepsPartitions)
-	rule.Acceptable = age > consumerReleaseTime || age > classicReleaseTime && !slow
+	reason := finding.Of(status.GroupKeepsPartitions)
+	if age <= classicReleaseTime || slow && age <= consumerReleaseTime {
+		reason.Case = status.CaseJustAsked
+	}
 	for _, member := range unreleased {
-		found.AddGroup(rule, member.Group, "member "+shownMemberID(member.ID))
+		found.AddGroup(reason, member.Group, "member "+shownMemberID(member.ID))
 	}
 	for _, id := range view.where(func(c *contact) bool { return c.MembersOmitted }) {
-		claimed := rule // no coordinator confirms this claim, so a plan that distrusts its gateways does not wait for it
-		claimed.Acceptable = rule.Acceptable || view.Hold != nil && view.Hold.MayExcludeLate
+		claimed := reason // no coordinator confirms this claim, so a plan that distrusts its gateways does not wait for it
+		if view.Hold != nil && view.Hold.MayExcludeLate {
+			claimed = finding.Of(status.GroupKeepsPartitions)
+		}
 		found.Add(claimed, "gateway "+id+" has more members than it can report")
 	}
 	if err != nil {
-		found.Add(rule, err.Error())
+		found.Add(reason, err.Error())
 	}
 	return found
 }
 
-// CheckTransactions waits for the open transactions of a hold, and returns their producers, sorted. It combines the
-// producers that the cluster shows in a transaction with the reports, which also cover the topics that are not mirrored.
+// CheckTransactions lists the open transactions of a hold with the reason unfinished, and returns their producers,
+// sorted. It combines the producers that the cluster shows in a transaction with the reports, which also cover the topics
+// that are not mirrored.
 func CheckTransactions(
-	view *View, producers map[route.Partition][]clientswitch.Producer,
+	view *View, producers map[route.Partition][]clientswitch.Producer, unfinished finding.Reason,
 ) (finding.Set, []clientswitch.Producer) {
 	var found finding.Set
-	unfinished := finding.Waits.On(status.OpenTransaction)
 	open := map[clientswitch.Producer]bool{}
 	for _, p := range slices.SortedFunc(maps.Keys(producers), route.Partition.Compare) {
 		for _, producer := range producers[p] {

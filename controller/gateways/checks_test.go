@@ -20,6 +20,15 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
+// policyOf returns the policy of a promote or a failover that accepts the risks of some reasons.
+func policyOf(move Move, accepted ...status.Code) finding.Policy {
+	policy := finding.Policy{Procedure: status.InPromote, Accepted: status.RisksOf(accepted...)}
+	if move.Forced {
+		policy.Procedure = status.InFailover
+	}
+	return policy
+}
+
 func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 	t.Parallel()
 	orders := route.Partition{Topic: "orders"}
@@ -29,7 +38,7 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 			Checkpoints: map[route.Partition]*offsets.Checkpoint{orders: {Partition: orders, SourceOffset: 5, TargetOffset: 3}},
 			Source:      &logscan.Snapshot{}, Target: &logscan.Snapshot{},
 		}
-		clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: status.RisksOf(accepted...), Moves: observed.Selects})
+		clients := surveyedClients(&View{}, observed, Cutover{Move: move, Policy: policyOf(move, accepted...), Moves: observed.Selects})
 		clients.surveyEntries[clientswitch.Identity{ClientID: "member"}] = []surveyEntry{
 			{standby: &clientswitch.Listener{}, client: clientswitch.Client{Requests: make([]clientswitch.Request, 1)}},
 		}
@@ -43,8 +52,10 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 			clients.list = append(clients.list, clientswitch.Client{ClientID: "assigned", Consumes: []string{"orders"}})
 		}
 		found, _ := CheckSwitch(clients)
-		found = append(found, CheckBypass(clients, nil)...)
-		for _, blocker := range found.List(finding.Context{Accepted: status.RisksOf(accepted...)}, finding.Delays, finding.Fails) {
+		if move.Drained { // a failover does not read the source
+			found = append(found, CheckBypass(clients, nil)...)
+		}
+		for _, blocker := range found.List(finding.Context{Policy: clients.cutover.Policy}, finding.Delays, finding.Fails) {
 			codes = append(codes, blocker.Code)
 		}
 		return codes
@@ -52,7 +63,7 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 
 	for move, risks := range map[Move][]status.Code{
 		{Drained: true}: {status.ProtocolUnsupported, status.GroupNotHandedOff, status.GroupBypassesGateway},
-		{Forced: true}:  {status.OffsetsDiffer, status.GroupBypassesGateway},
+		{Forced: true}:  {status.OffsetsDiffer},
 	} {
 		require.Equal(t, risks, blockers(move, status.GroupActive, status.GroupKeepsPartitions))
 		for i, accepted := range risks {
@@ -70,13 +81,13 @@ func TestFailoverDoesNotPromiseThatAClientContinuesWithoutItsTopic(t *testing.T)
 		Source:     &logscan.Snapshot{},
 		Target:     &logscan.Snapshot{Topics: map[string]wire.TopicMetadata{"orders": {Err: kerr.UnknownTopicOrPartition}}},
 	}
-	clients := surveyedClients(&View{}, observed, Cutover{Move: Move{Forced: true}, Moves: observed.Selects})
+	clients := surveyedClients(&View{}, observed, Cutover{Move: Move{Forced: true}, Policy: policyOf(Move{Forced: true}), Moves: observed.Selects})
 	clients.list = []clientswitch.Client{{ClientID: "producer", Produces: []string{"orders"}}}
 
 	found, moves := outcomes(clients)
 	require.Equal(t, needsRestart, moves[0].Outcome)
-	require.True(t, slices.ContainsFunc(found, func(item finding.Item) bool {
-		return item.Code == status.TopicNotMoved && item.Effect == finding.Warns
+	require.True(t, slices.ContainsFunc(found, func(item finding.Fact) bool {
+		return item.Code == status.TopicNotMoved && clients.cutover.Policy.EffectOf(&item) == finding.Warns
 	}))
 }
 
@@ -94,7 +105,7 @@ func TestTransactionalProducerWithoutGatewayIsReportedInABusyPartition(t *testin
 
 	found := CheckBypass(&Clients{view: &View{}, list: []clientswitch.Client{{ProducerIDs: []int64{throughGateway}}}}, writes)
 	require.Len(t, found, 1)
-	require.Equal(t, finding.Warns.On(status.GatewayBypassed), found[0].Rule)
+	require.Equal(t, finding.Warns, policyOf(Move{}).EffectOf(&found[0]))
 	require.Contains(t, found[0].Detail, "producer ID 1 ")
 }
 
@@ -124,8 +135,8 @@ func TestConnectedClientCannotPreventTheFailoverOfSomeTopics(t *testing.T) {
 	view := viewWith(clientswitch.Client{Connections: 1, Consumes: []string{"orders"}})
 	observed := &observe.Observation{Topics: map[string]observe.Topic{"orders": {}}}
 	found := CheckUnused(view, observed)
-	require.True(t, found.Blocks(nil))
-	require.False(t, found.Blocks(status.RisksOf(status.TopicUsedByGateway)))
+	require.True(t, found.Blocks(policyOf(Move{Forced: true})))
+	require.False(t, found.Blocks(policyOf(Move{Forced: true}, status.TopicUsedByGateway)))
 }
 
 func TestListIsIncompleteWithoutTheGatewaysThatAreExcluded(t *testing.T) {
@@ -144,7 +155,7 @@ func TestTopicsAreNotKnownToBeUnusedDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	view := viewWith()
 	view.contacts["1"].Survey.DroppedIdle = true
-	require.False(t, CheckUnused(view, &observe.Observation{}).Blocks(nil))
+	require.False(t, CheckUnused(view, &observe.Observation{}).Blocks(policyOf(Move{})))
 
 	view.contacts["1"].Survey.Outage = true
 	require.True(t, CheckUnused(view, &observe.Observation{}).Has(status.GatewayClientsUnknown))

@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Move describes how a procedure moves clients. The outcomes for the clients follow from it.
@@ -29,8 +29,8 @@ type Move struct {
 type Cutover struct {
 	Move
 
-	Target   string // the name of the cluster
-	Accepted status.Accepted
+	Target string // the name of the cluster
+	Policy finding.Policy
 	// Moves reports whether a topic moves with the plan.
 	Moves func(topic string) bool
 	// mayHaveOldCopy is Inspector.MayHaveOldCopy.
@@ -46,6 +46,10 @@ type Cutover struct {
 	Predicted []clientswitch.Move
 }
 
+// inRunningFailover reports whether the operator has started a failover. A gateway or a client must then not be able to
+// stop it with a blocker that the operator has not seen, so their facts count as resolved.
+func (c *Cutover) inRunningFailover() bool { return c.Started && c.Forced }
+
 // Clients is everything that the outcomes for the clients of gateways depend on. It is never changed.
 type Clients struct {
 	// Groups is the result of GroupsInUse.
@@ -57,8 +61,7 @@ type Clients struct {
 	observed *observe.Observation
 	view     *View
 	list     []clientswitch.Client
-	unsynced []string // the groups that group sync does not select, sorted
-	ignored  []status.Ignore
+	unsynced []string        // the groups that group sync does not select, sorted
 	deleted  map[string]bool // the topics in use that do not exist
 
 	surveyEntries               map[clientswitch.Identity][]surveyEntry

@@ -58,7 +58,7 @@ func TestOnlyASealedDirectiveRestoresTheState(t *testing.T) {
 			l.report(*forged)
 			require.Zero(t, l.View().Version, name)
 			require.NoError(t, l.start("new", "new1"), name)
-			require.Empty(t, checkUsable(l.View()), name)
+			require.Empty(t, checkConfigured(l.View(), false), name)
 			require.Equal(t, []string{"g"}, l.missing(), name)
 		}
 
@@ -81,8 +81,8 @@ func TestSealedDirectiveThatCannotBeRestoredStopsNewGateways(t *testing.T) {
 			l.report(*report)
 			require.Zero(t, l.View().Version)
 			require.Error(t, l.start("new", "new1"))
-			require.True(t, checkUsable(l.View()).Blocks(nil))
-			require.False(t, checkUsable(l.View()).Blocks(status.RisksOf(status.GatewayMisconfigured)))
+			require.True(t, checkConfigured(l.View(), false).Blocks(policyOf(Move{})))
+			require.False(t, checkConfigured(l.View(), false).Blocks(policyOf(Move{}, status.GatewayMisconfigured)))
 		}
 	})
 }

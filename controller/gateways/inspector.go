@@ -30,8 +30,6 @@ type Inspector struct {
 	SyncsGroup func(group string) bool
 	// MayHaveOldCopy reports whether the route may have copied any records of a topic. It does no I/O.
 	MayHaveOldCopy func(topic string) bool
-	// Ignored returns the entries of route.readiness.ignore.
-	Ignored func() []status.Ignore
 	// Access may be nil. The users and ACLs are then unknown.
 	Access *inventory.AccessReader
 }
@@ -39,10 +37,9 @@ type Inspector struct {
 // Clients waits for the requested surveys, and reads what the clusters know about their clients.
 func (in *Inspector) Clients(ctx context.Context, observed *observe.Observation, cutover Cutover) *Clients {
 	cutover.mayHaveOldCopy = in.MayHaveOldCopy
-	clients := surveyedClients(cutover.TimeoutPolicy(cutover.Accepted).AwaitSurvey(ctx, in.Registry), observed, cutover)
+	clients := surveyedClients(cutover.TimeoutPolicy(cutover.Policy.Accepted).AwaitSurvey(ctx, in.Registry), observed, cutover)
 	clients.Groups = GroupsInUse(clients.list, observed.Groups, cutover.Moves)
 	clients.unsynced = slices.DeleteFunc(slices.Clone(clients.Groups), in.SyncsGroup)
-	clients.ignored = in.Ignored()
 
 	ctx, cancel := context.WithTimeout(ctx, in.ReadTimeout)
 	defer cancel()
@@ -209,15 +206,22 @@ func (w Writes) addEndedTransactions(producers map[route.Partition][]wire.Active
 
 // CheckFailover runs CheckSwitch for a failover, with the latest surveys. It does no I/O. The facts that Clients would
 // read in addition cause only warnings in a failover.
-func (in *Inspector) CheckFailover(observed *observe.Observation, moves func(topic string) bool) finding.Set {
+func (in *Inspector) CheckFailover(
+	observed *observe.Observation, moves func(topic string) bool, policy finding.Policy,
+) finding.Set {
 	view := in.Registry.View()
 	if !view.OnSource() {
 		return nil
 	}
 	view.anySurvey = true // as in TimeoutPolicy.AwaitSurvey
-	failover := Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: moves, mayHaveOldCopy: in.MayHaveOldCopy}
+	failover := Cutover{
+		Move:           Move{Forced: true},
+		Target:         in.Target.Name,
+		Policy:         policy,
+		Moves:          moves,
+		mayHaveOldCopy: in.MayHaveOldCopy,
+	}
 	clients := surveyedClients(view, observed, failover)
-	clients.ignored = in.Ignored()
 	found, _ := checkSwitch(clients)
 	return found
 }

@@ -76,7 +76,7 @@ func (p TimeoutPolicy) AwaitResumed(ctx context.Context, r *Registry, timeout ti
 	view := r.Await(ctx, timeout, func(v *View) bool {
 		return !slices.ContainsFunc(v.instances(), func(c *contact) bool { return v.mayStillHold(c) && !v.Instances[c.Instance].Excluded })
 	})
-	found.AddResources(finding.Warns.On(status.GatewayHolding), view.MayStillHold(), "")
+	found.AddResources(finding.Of(status.GatewayHolding), view.MayStillHold(), "")
 	return found
 }
 
@@ -156,39 +156,21 @@ func AwaitConfirmed(ctx context.Context, r *Registry, timeout time.Duration) (*V
 // checkConfirmed ends a failover early, so that the operator can decide. A forced hold waits for no request, so a gateway
 // that works confirms it at once.
 func checkConfirmed(v *View) (found finding.Set) {
-	rule := finding.Waits.On(status.GatewayUnresponsive).UnlessAccepted()
+	reason := finding.Of(status.GatewayUnresponsive)
 	refuses := func(c *contact) bool {
 		return v.unconfirmed(c) && (v.silent(c.Instance) || c.at.Sub(v.directedAt) >= refusalTime)
 	}
 	if v.Hold != nil && v.Hold.Forced && v.DirectiveAge() >= refusalTime && len(v.where(refuses)) > 0 {
-		rule.Effect = finding.Fails
+		reason.Case = status.CaseDuringHold
 	}
-	found.AddResources(rule, v.Unconfirmed(), "it has not paused its clients")
+	found.AddResources(reason, v.Unconfirmed(), "it has not paused its clients")
 	return found
 }
 
 // CheckExcluded names the gateways without which the latest hold has continued.
 func CheckExcluded(v *View) (found finding.Set) {
-	rule := finding.Rule{Code: status.GatewayUnresponsive, Effect: finding.Warns, Resolved: true}
-	found.AddResources(rule, v.Excluded,
+	reason := finding.Reason{Code: status.GatewayUnresponsive, Resolved: true}
+	found.AddResources(reason, v.Excluded,
 		"it was excluded from the switch, because it did not pause its clients in time; the old cluster may have their last records")
-	return found
-}
-
-// InRunningFailover relaxes the result of CheckSwitch. A gateway or a client could otherwise stop the failover with a
-// blocker that the operator has not seen at its start. The hold finds the gateways that do not respond.
-func InRunningFailover(found finding.Set, moves []clientswitch.Move) finding.Set {
-	found = found.Without(status.GatewayUnresponsive)
-	for i := range found {
-		if found[i].Code != status.OffsetsDiffer && found[i].Effect != finding.Warns { // only the clusters cause that code
-			found[i].Effect = finding.Warns
-			found[i].Resolved = true
-		}
-	}
-	for i := range moves {
-		if moves[i].Outcome == blocks {
-			moves[i].Outcome = needsRestart
-		}
-	}
 	return found
 }

@@ -43,10 +43,9 @@ const (
 // outcomes is the part of CheckSwitch that concerns the clients, their groups and their topics.
 func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 	observed := clients.observed
-	found = checkSurveyed(clients.view)
 	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
 		if clients.cutover.Drained && group.Problem == groupsync.ActiveOnTarget {
-			found.AddGroup(finding.Waits.On(status.GroupActiveOnTarget).UnlessAccepted(), group.Group, "")
+			found.AddGroup(finding.Of(status.GroupActiveOnTarget), group.Group, "")
 		}
 	}
 
@@ -64,7 +63,7 @@ func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 	found = append(found, differing...)
 
 	facts := clients.groupFacts()
-	counts := map[finding.Rule]int{}
+	counts := map[finding.Reason]int{}
 	for _, client := range clients.list {
 		one := &outcome{all: clients, groups: facts, counts: counts, Move: clientswitch.Move{Client: client, Outcome: continues}}
 		for _, entry := range clients.surveyEntries[client.Identity()] {
@@ -93,7 +92,7 @@ func limitMoves(moves []clientswitch.Move) (kept []clientswitch.Move, found find
 	slices.SortStableFunc(moves, func(a, b clientswitch.Move) int { return severity(b.Outcome) - severity(a.Outcome) })
 	kept, omitted := clientswitch.Fit(moves, maxMovesBytes, func(m *clientswitch.Move) *clientswitch.Client { return &m.Client })
 	if len(omitted) > 0 {
-		found.Add(finding.Warns.On(status.ClientListIncomplete),
+		found.Add(finding.Of(status.ClientListIncomplete),
 			fmt.Sprintf("%d more clients were checked but are not listed; their worst outcome is %s", len(omitted), omitted[0].Outcome))
 	}
 	return kept, found
@@ -106,22 +105,22 @@ type outcome struct {
 
 	all    *Clients
 	groups *groupFacts
-	counts map[finding.Rule]int // the items of all clients
+	counts map[finding.Reason]int // the items of all clients
 
 	found     finding.Set
-	reasons   []reason // the worst first
+	reasons   []explanation // the worst first
 	shortened bool
 }
 
-type reason struct{ result, sentence string }
+type explanation struct{ result, sentence string }
 
 // note adds a sentence, and keeps the worse of two results.
 func (o *outcome) note(result, sentence string) {
-	if slices.Contains(o.reasons, reason{result, sentence}) {
+	if slices.Contains(o.reasons, explanation{result, sentence}) {
 		return
 	}
-	o.reasons = append(o.reasons, reason{result, sentence})
-	slices.SortStableFunc(o.reasons, func(a, b reason) int { return severity(b.result) - severity(a.result) })
+	o.reasons = append(o.reasons, explanation{result, sentence})
+	slices.SortStableFunc(o.reasons, func(a, b explanation) int { return severity(b.result) - severity(a.result) })
 	o.Outcome = o.reasons[0].result
 	if len(o.reasons) > maxReasons {
 		o.reasons = o.reasons[:maxReasons]
@@ -145,64 +144,58 @@ func (o *outcome) result() clientswitch.Move {
 	return move
 }
 
-// block adds a blocker. If it is accepted or ignored, or if only closed connections have caused it, the client gets the given
-// result instead.
-func (o *outcome) block(rule finding.Rule, scope status.Scope, subject, result, sentence string) {
+// block adds a fact, and notes that the client blocks the switch. If the fact only warns, the client gets the given result
+// instead.
+func (o *outcome) block(reason finding.Reason, scope status.Scope, subject, result, sentence string) {
 	if scope != status.ScopeResource {
-		rule = o.unlessClosed(rule, subject)
+		reason = o.unlessClosed(reason, subject)
 	}
-	if rule.Acceptable && status.Ignored(o.all.ignored, rule.Code.Of(scope, subject, "")) {
-		rule = finding.Warns.On(rule.Code)
+	fact := finding.Fact{Reason: reason, Scope: scope, Subject: subject, Detail: clientName(&o.Client)}
+	stops := o.all.cutover.Policy.EffectOf(&fact) != finding.Warns
+	fact.Resolved = stops && o.all.cutover.inRunningFailover()
+
+	listed := func(known finding.Fact) bool { return known.Subject == subject && known.Reason == fact.Reason }
+	if o.counts[fact.Reason] < maxSubjects && !slices.ContainsFunc(o.found, listed) {
+		o.counts[fact.Reason]++
+		o.found = append(o.found, fact)
 	}
-	listed := func(item finding.Item) bool {
-		return item.Code == rule.Code && item.Subject == subject && item.Rule == rule
-	}
-	if o.counts[rule] < maxSubjects && !slices.ContainsFunc(o.found, listed) {
-		o.counts[rule]++
-		o.found.AddSubject(rule, scope, subject, clientName(&o.Client))
-	}
-	if rule.EffectWith(o.all.cutover.Accepted) != finding.Warns {
+	if stops && !fact.Resolved {
 		result = blocks
 	}
 	o.note(result, sentence)
 }
 
-// unlessClosed returns a warning in place of a rule if no open connection uses a name.
-func (o *outcome) unlessClosed(rule finding.Rule, name string) finding.Rule {
+// unlessClosed returns the case "closed" of a reason if no open connection uses a name.
+func (o *outcome) unlessClosed(reason finding.Reason, name string) finding.Reason {
 	if o.StillUses(name) || o.all.cutover.Forced { // no client has a connection while the source is down
-		return rule
+		return reason
 	}
-	return finding.Warns.On(rule.Code)
+	return reason.In(status.CaseClosed)
 }
 
-// needsOldCluster returns the rule for a problem that an operator cannot resolve without the old cluster.
-func (o *outcome) needsOldCluster(code status.Code) finding.Rule {
-	if o.all.cutover.Forced {
-		return finding.Warns.On(code).UnlessAccepted()
-	}
-	return finding.Fails.On(code).UnlessAccepted()
-}
+// ofClient returns the reason for a problem that would stop a client on the standby.
+func ofClient(code status.Code) finding.Reason { return finding.Of(code).In(status.CaseClient) }
 
 // checkTopics checks that the standby has the topics of the client. Any client can use a topic that was never mirrored,
 // so a failover only warns of that. A changed topic blocks a failover too, and so does a copy that is not part of the plan.
 // Their offsets are not compared, so a consumer could skip records without an error.
 func (o *outcome) checkTopics(changed map[string]string) {
-	rule := finding.Refuses.On(status.TopicNotMoved).UnlessAccepted()
+	reason := finding.Of(status.TopicNotMoved)
 	if o.all.view.Hold != nil {
-		rule.Effect = finding.Fails
+		reason.Case = status.CaseDuringHold
 	}
 	for _, name := range topicsInUse(&o.Client) {
 		switch {
 		case changed[name] != "":
-			o.block(rule, status.ScopeTopic, name, needsRestart, "Topic "+name+" "+changed[name]+".")
+			o.block(reason, status.ScopeTopic, name, needsRestart, "Topic "+name+" "+changed[name]+".")
 		case o.all.cutover.Forced && absentOnTarget(o.all.observed, name): // a promote waits until the topic is copied
 			sentence := "Topic " + name + " does not exist on " + o.all.cutover.Target + "."
-			o.block(finding.Warns.On(rule.Code), status.ScopeTopic, name, needsRestart, sentence)
+			o.block(reason.In(status.CaseNoCopy), status.ScopeTopic, name, needsRestart, sentence)
 		case o.all.cutover.Moves(name) || o.all.deleted[name]:
 		case o.all.cutover.Forced && !o.all.cutover.mayHaveOldCopy(name):
-			o.block(finding.Warns.On(rule.Code), status.ScopeTopic, name, needsRestart, "Topic "+name+" has no copy.")
+			o.block(reason.In(status.CaseNoCopy), status.ScopeTopic, name, needsRestart, "Topic "+name+" has no copy.")
 		default:
-			o.block(rule, status.ScopeTopic, name, needsRestart, "Topic "+name+" does not move with the cutover.")
+			o.block(reason, status.ScopeTopic, name, needsRestart, "Topic "+name+" does not move with the cutover.")
 		}
 	}
 }
@@ -224,11 +217,11 @@ func (o *outcome) checkPositions() {
 func (o *outcome) checkMembers() {
 	waitsForAssignment := awaitsAssignment.MatchString(o.Software)
 	readsRecords := slices.ContainsFunc(o.Consumes, func(topic string) bool { return o.groups.hasRecords[topic] })
-	mayKeepPartitions := o.all.cutover.Accepted.Covers(status.GroupKeepsPartitions)
+	mayKeepPartitions := o.all.cutover.Policy.Accepted.Covers(status.GroupKeepsPartitions)
 	for _, member := range o.Members {
 		switch group := member.Group; {
 		case member.Protocol == clientswitch.ProtocolShare || member.Protocol == clientswitch.ProtocolStreams:
-			o.block(o.needsOldCluster(status.GroupNotHandedOff), status.ScopeGroup, group, needsRestart,
+			o.block(ofClient(status.GroupNotHandedOff), status.ScopeGroup, group, needsRestart,
 				"The "+member.Protocol+" group "+group+" cannot be moved.")
 		case !o.all.cutover.Drained:
 			o.note(mayRepeat, "It rejoins group "+group+" at the offsets that the other cluster has.")
@@ -262,7 +255,7 @@ func (o *outcome) checkCommits() {
 		if len(o.Consumes)+len(o.Commits) == 0 || !unsynced {
 			continue
 		}
-		o.block(o.needsOldCluster(status.GroupNotSelected), status.ScopeGroup, group, mayLose,
+		o.block(ofClient(status.GroupNotSelected), status.ScopeGroup, group, mayLose,
 			"Group "+group+" is not synced, so its auto.offset.reset decides whether it repeats or skips records.")
 	}
 }
@@ -288,7 +281,7 @@ func (o *outcome) checkProducer() {
 			"concurrent sends can lose records whenever a connection closes.")
 	}
 	if o.NoAcks {
-		o.block(finding.Warns.On(status.ProducerWithoutAcks), status.ScopeResource, o.Host, mayLose,
+		o.block(finding.Of(status.ProducerWithoutAcks), status.ScopeResource, o.Host, mayLose,
 			"It uses acks=0, so it loses the records that it sends while it is paused.")
 	}
 }

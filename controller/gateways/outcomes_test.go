@@ -59,7 +59,7 @@ func newEvidence() *evidence {
 
 func (e *evidence) clients(move Move, accepted ...status.Code) *Clients {
 	observed := &observe.Observation{Source: &logscan.Snapshot{}, Target: &logscan.Snapshot{}}
-	clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: status.RisksOf(accepted...), Moves: func(string) bool { return true }})
+	clients := surveyedClients(&View{}, observed, Cutover{Move: move, Policy: policyOf(move, accepted...), Moves: func(string) bool { return true }})
 	clients.list = []clientswitch.Client{e.client}
 	clients.surveyEntries[e.client.Identity()] = []surveyEntry{e.surveyEntry}
 	clients.activeAccess = e.from
@@ -151,17 +151,17 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 		found, moves := CheckSwitch(given.clients(Move{Drained: true}))
 		if severity(row.want) >= 0 {
 			require.Equal(t, row.want, moves[0].Outcome, name)
-			require.False(t, found.Blocks(nil), name)
+			require.False(t, found.Blocks(policyOf(Move{})), name)
 			continue
 		}
 
 		code := status.Code(row.want)
 		require.Equal(t, blocks, moves[0].Outcome, name)
-		require.True(t, found.Blocks(nil) && !found.Blocks(status.RisksOf(code)), name)
+		require.True(t, found.Blocks(policyOf(Move{})) && !found.Blocks(policyOf(Move{}, code)), name)
 		for _, clients := range []*Clients{given.clients(Move{Drained: true}, code), given.clients(Move{Forced: true})} {
 			found, moves = CheckSwitch(clients)
 			require.Equal(t, needsRestart, moves[0].Outcome, name)
-			require.True(t, found.Has(code) && !found.Blocks(clients.cutover.Accepted), name)
+			require.True(t, found.Has(code) && !found.Blocks(clients.cutover.Policy), name)
 		}
 	}
 }
@@ -182,10 +182,10 @@ func TestUnwritableStateHidesNoOtherProblem(t *testing.T) {
 	view.contacts["1"].StateError = "no space left on device"
 	view.contacts["1"].Survey.Standby.Error = "connection refused"
 
-	found := checkUsable(view)
+	found := append(checkResponsive(view), checkConfigured(view, false)...)
 	require.True(t, found.Has(status.GatewayUnresponsive))
 	require.True(t, found.Has(status.GatewayMisconfigured))
-	require.False(t, found.Blocks(status.RisksOf(status.GatewayUnresponsive, status.GatewayMisconfigured)))
+	require.False(t, found.Blocks(policyOf(Move{}, status.GatewayUnresponsive, status.GatewayMisconfigured)))
 }
 
 func TestClientOfAGatewayThatCannotSwitchHasNoGoodOutcome(t *testing.T) {

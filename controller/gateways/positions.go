@@ -16,12 +16,10 @@ import (
 // kafka-python 3 does not read the committed offset of a partition that it gets again after a rebalance. An operator can
 // therefore accept different offsets only in a failover, when the old cluster is not available for a rebuild.
 func checkOffsets(clients *Clients) (found finding.Set, shifted map[string]bool) {
-	rule := finding.Fails.On(status.OffsetsDiffer)
-	rule.Case = status.CaseSwitch
+	reason := finding.Of(status.OffsetsDiffer).In(status.CaseSwitch)
 	shiftsOf := shiftsAfterDrain
 	if clients.cutover.Forced {
-		rule.Acceptable = true
-		rule.Case = status.CaseForcedSwitch
+		reason.Case = status.CaseForcedSwitch
 		shiftsOf = shiftsInFailover
 	}
 
@@ -32,7 +30,7 @@ func checkOffsets(clients *Clients) (found finding.Set, shifted map[string]bool)
 		}
 		if shifts := shiftsOf(clients, p); shifts != "" {
 			shifted[p.Topic] = true
-			found.AddPartition(rule, p, shifts)
+			found.AddPartition(reason, p, shifts)
 		}
 	}
 	return found, shifted

@@ -37,19 +37,19 @@ const removalTime = time.Minute
 
 // checkListComplete warns if the list of clients can be incomplete. It never blocks, because a client can cause that.
 func checkListComplete(view *View) (found finding.Set) {
-	rule := finding.Warns.On(status.ClientListIncomplete)
+	reason := finding.Of(status.ClientListIncomplete)
 	for _, instance := range view.instances() {
-		if reason := whyIncomplete(view, instance); reason != "" {
-			found.AddSubject(rule, status.ScopeResource, instance.ID, reason)
+		if why := whyIncomplete(view, instance); why != "" {
+			found.AddSubject(reason, status.ScopeResource, instance.ID, why)
 		} else if instance.Survey.DroppedIdle {
-			found.AddSubject(rule, status.ScopeResource, instance.ID, "it has omitted clients that use no topic or group")
+			found.AddSubject(reason, status.ScopeResource, instance.ID, "it has omitted clients that use no topic or group")
 		}
 	}
 	if view.Hold != nil {
-		found.AddResources(rule, view.Excluded, "it was excluded from the switch, so its clients are not listed")
+		found.AddResources(reason, view.Excluded, "it was excluded from the switch, so its clients are not listed")
 	}
 	if !view.RemovedAt.IsZero() && view.now.Sub(view.RemovedAt) < removalTime {
-		found.Add(rule, "a gateway has just been stopped or removed")
+		found.Add(reason, "a gateway has just been stopped or removed")
 	}
 	return found
 }

@@ -114,7 +114,7 @@ func LimitSequences(next *Switch) (found finding.Set) {
 		if share := left / (len(names) - i); len(topic.Sequences) > share {
 			topic.Sequences = topic.Sequences[:share]
 			next.Topics[name] = topic
-			found.AddTopic(finding.Warns.On(status.TooManyProducers), name, "")
+			found.AddTopic(finding.Of(status.TooManyProducers), name, "")
 		}
 		left -= len(topic.Sequences)
 	}

@@ -236,8 +236,8 @@ func TestDryRunFailsIfAnOfflinePartitionWouldDelayATopic(t *testing.T) {
 	for line, want := range map[string]int{"failover --dry-run": exitFailure, "failover --dry-run --accept clients_locked_out": exitOK} {
 		f := &fakeCutovers{change: func(_ string, p *cutover.Plan) {
 			var found finding.Set
-			found.Add(finding.Delays.On(status.TargetPartitionOffline).UnlessAccepted(), "")
-			p.Warnings = found.List(finding.Context{Accepted: p.Accept}, finding.Warns, finding.Waits)
+			found.AddTopic(finding.Of(status.TargetPartitionOffline), "orders", "")
+			p.Warnings = found.List(finding.Context{Policy: p.Policy()}, finding.Warns, finding.Waits)
 		}}
 		code, _, stderr := f.run(t, line)
 		require.Equal(t, want, code, stderr)
@@ -554,9 +554,10 @@ func TestCutoverOutput(t *testing.T) {
 	run(&fakeCutovers{result: planstate.Done, noLeader: 2}, "failover --yes") // the reason for the wait is printed once
 
 	var found finding.Set
-	found.AddGroup(finding.Fails.On(status.GroupNotHandedOff).UnlessAccepted(), "queue", "")
-	found.Add(finding.Refuses.On(status.NotPromoted), "")
-	run(&fakeCutovers{refuses: true, blockers: found.List(finding.Context{}, finding.Refuses, finding.Fails)}, "promote", "promote --yes")
+	found.AddGroup(finding.Of(status.GroupNotHandedOff), "queue", "")
+	found.Add(finding.Of(status.NotPromoted), "")
+	inPromote := finding.Context{Policy: finding.Policy{Procedure: status.InPromote}}
+	run(&fakeCutovers{refuses: true, blockers: found.List(inPromote, finding.Refuses, finding.Fails)}, "promote", "promote --yes")
 }
 
 func TestRefusalWithJSONOutputPrintsOnlyToStderr(t *testing.T) {

@@ -47,10 +47,9 @@ type Entry struct {
 	State State `json:"state,omitempty" yaml:"state"`
 	// Records is true if the target may lack records, whatever the offsets show. The subject is then not caught up.
 	Records bool `json:"records" yaml:"records"`
-	// Failover is the best readiness that a route with this condition can have. It is empty if the code has no effect.
+	// Failover is the best readiness that a route with this condition can have, according to effects.txt. It is empty if
+	// the code has no effect.
 	Failover Readiness `json:"failover,omitempty" yaml:"-"`
-	// OnPromote replaces the effect on a promote that follows from the other fields. It is usually empty.
-	OnPromote PromoteEffect `json:"-" yaml:"-"`
 	// Ignorable is true for an item of the inventory, which route.readiness.ignore covers if it names Type.
 	Ignorable bool `json:"ignorable,omitempty" yaml:"ignorable"`
 	// Explains lists the codes that are only consequences while this condition holds for the whole route. An entry
@@ -68,18 +67,7 @@ type Entry struct {
 	template Text // Summary and Remedy with their placeholders
 }
 
-// PromoteEffect is what a promote does about a condition that makes the route not ready.
-type PromoteEffect string
-
-const (
-	// PromoteWarns is for a condition that matters only if the source is lost, or whose risk a check of the promote decides
-	// from newer facts.
-	PromoteWarns PromoteEffect = "warns"
-	// PromoteWaits is for a condition that does not change the state of the route, and that usually ends by itself.
-	PromoteWaits PromoteEffect = "waits"
-)
-
-// Procedure is a key of Entry.In.
+// Procedure is a key of Entry.In. The six kinds of cutovers are also the columns of effects.txt.
 type Procedure string
 
 // The procedures for which the catalogue can have texts.
@@ -94,32 +82,6 @@ const (
 	InRetire   Procedure = "retire"
 	InHold     Procedure = "hold" // the gateways have paused their clients
 	InCancel   Procedure = "cancel"
-)
-
-// Case is a key of Entry.Cases.
-type Case string
-
-// The cases for which the catalogue can have remedies.
-const (
-	CasePromoted           Case = "promoted"             // no selected topic is on the source, and some are not mirrored back
-	CaseMirroredBack       Case = "mirrored_back"        // the selected topics are mirrored back to the source
-	CasePartlyMoved        Case = "partly_moved"         // some selected topics are still on the source
-	CasePartlyMirroredBack Case = "partly_mirrored_back" // some are on the source, and some are mirrored back
-	CaseLaterWave          Case = "later_wave"           // earlier cutovers have promoted other topics
-	CaseRebuilding         Case = "rebuilding"           // a rebuild of the topics has ended early
-	CaseSourceMissing      Case = "source_missing"       // the topics do not exist on the source
-	CaseSyncing            Case = "syncing"              // a later round of group sync removes the risk
-	CaseMembers            Case = "members"              // the group has members on the target
-	CaseTargetOffset       Case = "target_offset"        // another client has committed the group's offset on the target
-	CaseUnreadGap          Case = "unread_gap"           // the group has not read a known gap on the target
-	CaseUsedOnTarget       Case = "used_on_target"       // clients of the group have used the target before a failover
-	CaseStillMirrored      Case = "still_mirrored"       // the route still mirrors topics from a replaced source
-	CaseDeleted            Case = "deleted"              // a failback would delete the records
-	CaseSwitch             Case = "switch"               // a promote moves the clients of gateways
-	CaseForcedSwitch       Case = "forced_switch"        // a failover moves them
-	CaseLaterSwitch        Case = "later_switch"         // a failback prepares the cluster to which they would move back
-	CaseAbortable          Case = "abortable"            // a client switch can abort the transaction
-	CaseExported           Case = "exported"             // the command exports the records before it starts
 )
 
 // Text is a summary and a remedy. They may have the placeholders that catalogue.yaml describes.
@@ -179,13 +141,13 @@ var catalogue = sync.OnceValues(func() ([]Entry, map[Code]*Entry) {
 	for i := range entries {
 		entry := &entries[i]
 		entry.rank = i
+		entry.Failover = effects()[rowKey{reason: entry.Code}].readiness
 		entry.template = Text{Summary: entry.Summary, Remedy: entry.Remedy}
 		general := entry.template.General()
 		entry.Summary = general.Summary
 		entry.Remedy = general.Remedy
 		byCode[entry.Code] = entry
 	}
-	applyEffects(byCode)
 	return entries, byCode
 })
 

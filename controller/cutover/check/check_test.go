@@ -21,6 +21,15 @@ import (
 
 func orders() route.Partition { return route.Partition{Topic: "orders"} }
 
+// promote and failover return the policies that accept the risks of some reasons.
+func promote(accepted ...status.Code) finding.Policy {
+	return finding.Policy{Procedure: status.InPromote, Accepted: status.RisksOf(accepted...)}
+}
+
+func failover(accepted ...status.Code) finding.Policy {
+	return finding.Policy{Procedure: status.InFailover, Accepted: status.RisksOf(accepted...)}
+}
+
 // drained returns the observation of two empty topics that are mirrored.
 func drained() *observe.Observation {
 	observed := &observe.Observation{
@@ -64,12 +73,12 @@ func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
 		}
 		observed := build()
 		remaining := observed.Names()
-		if found := Drained(observed); !found.Blocks(nil) {
-			remaining = slices.Sorted(maps.Keys(found.Delayed(nil)))
+		if found := Drained(observed); !found.Blocks(promote()) {
+			remaining = slices.Sorted(maps.Keys(found.Delayed(promote())))
 		}
 		require.Equal(t, c.remaining, remaining, name)
 
-		SourceLost(observed, nil, false)
+		SourceLost(observed, failover(), false)
 		require.Equal(t, build(), observed, "a check has changed its input")
 	}
 }
@@ -78,7 +87,7 @@ func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
 	t.Parallel()
 	blockers := func(reachedBy string, sourceErr error, accept ...status.Code) []finding.Finding {
 		o := &observe.Observation{Status: &status.Status{SourceReachedBy: reachedBy}, Source: &logscan.Snapshot{Err: sourceErr}, Target: &logscan.Snapshot{}}
-		return SourceLost(o, status.RisksOf(accept...), false).List(finding.Context{Accepted: status.RisksOf(accept...)}, finding.Waits, finding.Fails)
+		return SourceLost(o, failover(accept...), false).List(finding.Context{Policy: failover(accept...)}, finding.Waits, finding.Fails)
 	}
 	refused := blockers("b", context.DeadlineExceeded)
 	require.Len(t, refused, 1)
@@ -93,7 +102,7 @@ func TestFillersBetweenRecordsDelayOnlyTheirTopic(t *testing.T) {
 	t.Parallel()
 	checkpoint := offsets.NotStarted(orders())
 	checkpoint.Padding = offsets.Padding{ProducerID: 7, CopyTo: 2}
-	accepted := status.Accepted{status.RiskRecordsLost, status.RiskRecordsDiffer}
+	accepted := failover(status.KnownGaps, status.KeysDiffer)
 	for _, filler := range []error{errors.New("a filler"), nil} {
 		observed := drained()
 		observed.Source = &logscan.Snapshot{Err: observe.ErrNotRead}
@@ -109,9 +118,9 @@ func TestFindingOfTwoChecksIsListedOnce(t *testing.T) {
 	t.Parallel()
 	f := Limits(drained(), []status.Condition{status.GroupNotSelected.Of(status.ScopeGroup, "audit", "")}, true)
 	for _, group := range []string{"audit", "billing"} {
-		f.AddGroup(finding.Fails.On(status.GroupNotSelected).UnlessAccepted(), group, "a client")
+		f.AddGroup(finding.Of(status.GroupNotSelected), group, "a client")
 	}
-	all := f.List(finding.Context{}, finding.Refuses, finding.Fails)
+	all := f.List(finding.Context{Policy: promote()}, finding.Refuses, finding.Fails)
 	require.Len(t, all, 1)
 	require.Equal(t, []string{"audit", "billing"}, all[0].Subjects)
 	require.Equal(t, 2, all[0].Count)
@@ -119,12 +128,11 @@ func TestFindingOfTwoChecksIsListedOnce(t *testing.T) {
 
 func TestRemedyForSeveralGroupsNamesTheFirstWithItsOwnTopics(t *testing.T) {
 	t.Parallel()
-	rule := finding.Fails.On(status.GroupRepeatsRecords)
-	rule.Case = status.CaseTargetOffset
+	reason := finding.Of(status.GroupRepeatsRecords).In(status.CaseTargetOffset)
 	found := finding.Set{
-		{Rule: rule, Scope: status.ScopeGroup, Subject: "billing", Topics: []string{"orders"}},
-		{Rule: rule, Scope: status.ScopeGroup, Subject: "search", Topics: []string{"items"}},
+		{Reason: reason, Scope: status.ScopeGroup, Subject: "billing", Topics: []string{"orders"}},
+		{Reason: reason, Scope: status.ScopeGroup, Subject: "search", Topics: []string{"items"}},
 	}
-	blockers := found.List(finding.Context{}, finding.Fails, finding.Fails)
+	blockers := found.List(finding.Context{Policy: promote()}, finding.Fails, finding.Fails)
 	require.Equal(t, []string{"causeway groups sync billing --force --topics orders"}, blockers[0].Commands)
 }

@@ -16,7 +16,7 @@ import (
 
 // Target checks that the target is reachable, and that it is the cluster to which the route has written.
 func Target(observed *observe.Observation) (found finding.Set) {
-	unreachable := finding.Refuses.On(status.TargetUnreachable)
+	unreachable := finding.Of(status.TargetUnreachable)
 	if err := observed.Target.Err; err != nil {
 		found.Add(unreachable, err.Error())
 	} else if mismatch := targetMismatch(observed.Route, observed.Target.ClusterID); mismatch != "" {
@@ -36,7 +36,7 @@ func targetMismatch(stored offsets.Route, id string) string {
 // Reachable checks that both clusters are reachable.
 func Reachable(observed *observe.Observation) (found finding.Set) {
 	if err := observed.Source.Err; err != nil {
-		found.Add(finding.Refuses.On(status.SourceUnreachable), err.Error())
+		found.Add(finding.Of(status.SourceUnreachable), err.Error())
 	}
 	return append(found, Target(observed)...)
 }
@@ -46,8 +46,8 @@ func SameClusters(observed *observe.Observation) finding.Set {
 	if observed.Replacement == nil {
 		return Reachable(observed)
 	}
-	replaced := finding.Item{
-		Rule:   finding.Refuses.On(status.SourceReplaced),
+	replaced := finding.Fact{
+		Reason: finding.Of(status.SourceReplaced),
 		Detail: observed.Source.Err.Error(),
 		Topics: observed.Names(),
 	}
@@ -59,13 +59,13 @@ func Unreachable(found finding.Set) bool {
 	return found.Has(status.SourceUnreachable, status.SourceReplaced, status.TargetUnreachable)
 }
 
-// Leaders delays the topics that have a partition without a leader on either cluster.
+// Leaders lists the partitions without a leader on either cluster.
 func Leaders(observed *observe.Observation) (found finding.Set) {
 	for _, p := range observed.Partitions {
 		if err := observed.Source.Offline(p); err != nil {
-			found.AddPartition(finding.Delays.On(status.SourcePartitionOffline), p, err.Error())
+			found.AddPartition(finding.Of(status.SourcePartitionOffline), p, err.Error())
 		} else if err := observed.Target.Offline(observed.TargetOf(p)); err != nil {
-			found.AddPartition(finding.Delays.On(status.TargetPartitionOffline), p, err.Error())
+			found.AddPartition(finding.Of(status.TargetPartitionOffline), p, err.Error())
 		}
 	}
 	return found
@@ -75,75 +75,86 @@ func Leaders(observed *observe.Observation) (found finding.Set) {
 func TargetLeaders(observed *observe.Observation) (found finding.Set) {
 	for _, p := range observed.Partitions {
 		if err := observed.Target.Offline(observed.TargetOf(p)); err != nil {
-			found.AddPartition(finding.Delays.On(status.TargetPartitionOffline), p, err.Error())
+			found.AddPartition(finding.Of(status.TargetPartitionOffline), p, err.Error())
 		}
 	}
 	return found
 }
 
-// Quiet waits for the source partitions that are growing, or that have an open transaction.
-func Quiet(observed *observe.Observation, growing map[route.Partition]bool) (found finding.Set) {
+// Quiet lists the source partitions that are growing, or that have an open transaction.
+func Quiet(observed *observe.Observation, growing map[route.Partition]bool) finding.Set {
+	open := OpenTransactions(observed.OpenTransactions(), finding.Of(status.OpenTransaction))
+	return append(stillWritten(observed, growing), open...)
+}
+
+func stillWritten(observed *observe.Observation, growing map[route.Partition]bool) (found finding.Set) {
 	for _, p := range observed.Partitions {
 		if growing[p] {
-			found.AddPartition(finding.Waits.On(status.SourceStillWritten), p, "")
+			found.AddPartition(finding.Of(status.SourceStillWritten), p, "")
 		}
-	}
-	return append(found, OpenTransactions(observed.OpenTransactions(), finding.Waits)...)
-}
-
-// OpenTransactions lists partitions with their last stable offsets.
-func OpenTransactions(open map[route.Partition]route.Offset, effect finding.Effect) (found finding.Set) {
-	for _, p := range slices.SortedFunc(maps.Keys(open), route.Partition.Compare) {
-		found.AddPartition(effect.On(status.OpenTransaction), p, fmt.Sprintf("from offset %d", open[p]))
 	}
 	return found
 }
 
-// Gaps lists the known gaps that are not accepted, with the given effect. If that is a warning, the records that the target
-// has deleted are listed even if they are accepted, because they are the history that an operator gives up with the source.
-//
-// Original records that only the target has are always a warning. The cutover leaves none of them behind, and accepting
-// their gap would make the groups skip them. Groups reports a group that repeats records in order to read them.
-func Gaps(observed *observe.Observation, effect finding.Effect) (found finding.Set) {
+// OpenTransactions lists partitions with their last stable offsets. reason is a case of open_transaction.
+func OpenTransactions(open map[route.Partition]route.Offset, reason finding.Reason) (found finding.Set) {
+	for _, p := range slices.SortedFunc(maps.Keys(open), route.Partition.Compare) {
+		found.AddPartition(reason, p, fmt.Sprintf("from offset %d", open[p]))
+	}
+	return found
+}
+
+// Gaps lists the known gaps that are not accepted.
+func Gaps(observed *observe.Observation) finding.Set {
+	return slices.DeleteFunc(allGaps(observed), func(fact finding.Fact) bool { return fact.Resolved })
+}
+
+// GapsLeftBehind is like Gaps, for the report of a cutover. It lists the records that the target has deleted even if they
+// are accepted, because they are the history that an operator gives up with the source.
+func GapsLeftBehind(observed *observe.Observation) finding.Set {
+	return slices.DeleteFunc(allGaps(observed), func(fact finding.Fact) bool {
+		return fact.Resolved && fact.Code != status.TargetDeletedRecords
+	})
+}
+
+// allGaps has a separate case for original records that only the target has. A cutover leaves none of them behind, and
+// accepting their gap would make the groups skip them. Groups reports a group that repeats records in order to read them.
+func allGaps(observed *observe.Observation) (found finding.Set) {
 	for _, name := range observed.Names() {
 		for _, gap := range observed.Gaps[name] {
-			rule := finding.Warns.On(gaps.CodeOf(&gap))
-			originalsOnTarget := gap.OnTarget && gap.Kind != offsets.GapSurplus
-			if !originalsOnTarget && effect != finding.Warns {
-				rule = effect.On(rule.Code).UnlessAccepted()
-			}
-			rule.Resolved = !gap.Accepted.IsZero()
-			listed := !rule.Resolved || rule.Code == status.TargetDeletedRecords && effect == finding.Warns
-			if !listed {
-				continue
+			reason := finding.Reason{Code: gaps.CodeOf(&gap), Resolved: !gap.Accepted.IsZero()}
+			if gap.OnTarget && gap.Kind != offsets.GapSurplus {
+				reason.Case = status.CaseOriginals
 			}
 
 			detail := gaps.Describe(&gap, "{source}", "{target}")
-			if rule.Code == status.KnownGaps { // route.readiness.ignore names the topic, as the status does
-				found.AddTopic(rule, name, fmt.Sprintf("partition %d, %s", gap.Partition, detail))
+			if reason.Code == status.KnownGaps { // route.readiness.ignore names the topic, as the status does
+				found.AddTopic(reason, name, fmt.Sprintf("partition %d, %s", gap.Partition, detail))
 			} else {
-				found.AddPartition(rule, route.Partition{Topic: name, Partition: gap.Partition}, detail)
+				found.AddPartition(reason, route.Partition{Topic: name, Partition: gap.Partition}, detail)
 			}
 		}
 	}
 	return found
 }
 
-// LogStarts waits until it is known whether the records that only the source still has had expired on the target. If
-// they had not, they are a known gap.
+// LogStarts lists the partitions for which it is unknown whether the records that only the source still has had expired on
+// the target. If they had not, they are a known gap.
 func LogStarts(observed *observe.Observation) (found finding.Set) {
 	for _, p := range observed.Partitions {
-		err := observed.StartsNotCompared[p]
-		if err == nil {
-			continue
+		if err := observed.StartsNotCompared[p]; err != nil {
+			found.AddPartition(AfterError(status.LogStartsNotCompared, err), p, err.Error())
 		}
-		effect := finding.Waits
-		if errclass.DeniedOrUnsupported(err) { // waiting is useless
-			effect = finding.Refuses
-		}
-		found.AddPartition(effect.On(status.LogStartsNotCompared).UnlessAccepted(), p, err.Error())
 	}
 	return found
+}
+
+// AfterError returns the reason for a check whose request has failed.
+func AfterError(code status.Code, err error) finding.Reason {
+	if errclass.DeniedOrUnsupported(err) {
+		return finding.Of(code).In(status.CaseDenied)
+	}
+	return finding.Of(code)
 }
 
 // logChange compares the checkpoint of a partition with both logs, and returns an empty code if it fits. The worker of

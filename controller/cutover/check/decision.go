@@ -199,18 +199,15 @@ func shiftedOffsets(measured *gaps.Measurement, name string) string {
 	return ""
 }
 
-// Decided lists the topics that are rebuilt, which blocks a plan unless the operator has requested or accepted that. It
-// also warns of the keys that may differ in the other topics. Their other risks have checks of their own.
+// Decided lists the topics that are rebuilt, and the other topics whose keys may differ. Their other risks have checks of
+// their own. requested is true if the operator has asked for the rebuild.
 func Decided(decisions []Decision, requested bool) (found finding.Set) {
-	rule := finding.Fails.On(status.TopicRebuilt).UnlessAccepted()
-	if requested {
-		rule = finding.Rule{Code: status.TopicRebuilt, Effect: finding.Warns, Resolved: true}
-	}
+	reason := finding.Reason{Code: status.TopicRebuilt, Resolved: requested}
 	for _, decision := range decisions {
 		if decision.Action == Rebuilt {
-			found.AddTopic(rule, decision.Topic, decision.Reason)
+			found.AddTopic(reason, decision.Topic, decision.Reason)
 		} else if slices.Contains(decision.Codes, status.KeysDiffer) {
-			found.AddTopic(finding.Warns.On(status.KeysDiffer), decision.Topic, decision.Reason)
+			found.AddTopic(finding.Of(status.KeysDiffer), decision.Topic, decision.Reason)
 		}
 	}
 	return found

@@ -13,12 +13,15 @@ import (
 // Equivalent reports why applications would find other records or keys in the mirrored topics of the target than on the
 // source, apart from the lag. The package comment names the checks for topics without a copy, groups, ACLs and configs.
 //
-// The effects are those for a promote (Drained). A failover turns the findings into warnings (SourceLost). The status
-// (package standby) and `causeway check` show them as conditions. A new rule in this list therefore reaches all four.
+// A promote (Drained), a failover (SourceLost), the status (package standby) and `causeway check` all run these rules.
 func Equivalent(observed *observe.Observation) finding.Set {
+	return append(Gaps(observed), Differences(observed)...)
+}
+
+// Differences is Equivalent without the known gaps.
+func Differences(observed *observe.Observation) finding.Set {
 	return slices.Concat(
 		RebuildsComplete(observed),
-		Gaps(observed, finding.Fails),
 		LogStarts(observed),
 		incompleteSearches(observed),
 		targetTransactions(observed),
@@ -32,7 +35,7 @@ func incompleteSearches(observed *observe.Observation) (found finding.Set) {
 	reasons := observed.Search
 	for _, p := range slices.SortedFunc(maps.Keys(reasons), route.Partition.Compare) {
 		if observed.Selects(p.Topic) {
-			found.AddPartition(finding.Warns.On(status.ClustersNotCompared), p, reasons[p])
+			found.AddPartition(finding.Of(status.ClustersNotCompared), p, reasons[p])
 		}
 	}
 	return found
@@ -41,7 +44,7 @@ func incompleteSearches(observed *observe.Observation) (found finding.Set) {
 // targetTransactions reports the target partitions in which read_committed consumers cannot reach the checkpoint. For
 // example, a former active cluster has lost the marker of a transaction, which then never times out (KIP-664).
 func targetTransactions(observed *observe.Observation) (found finding.Set) {
-	rule := finding.Refuses.On(status.TargetTransactionOpen).UnlessAccepted()
+	reason := finding.Of(status.TargetTransactionOpen)
 	for _, p := range observed.Partitions {
 		checkpoint, started := observed.Started(p)
 		target := observed.TargetOf(p)
@@ -54,7 +57,7 @@ func targetTransactions(observed *observe.Observation) (found finding.Set) {
 
 		// The checkpoint was read before the log, so a write between two ListOffsets requests causes no finding.
 		if log.LastStable < checkpoint.TargetOffset {
-			found.AddPartition(rule, p, "the transaction is open "+observed.Target.DescribeOpenTransaction(target))
+			found.AddPartition(reason, p, "the transaction is open "+observed.Target.DescribeOpenTransaction(target))
 		}
 	}
 	return found

@@ -109,14 +109,14 @@ func Reversible(measured *gaps.Measurement, rebuilt map[string]bool) (*Reversal,
 		switch {
 		case measured.Target.Missing(route.Partition{Topic: topic.Target}):
 			inFull[name] = topic
-			found.AddTopic(finding.Warns.On(status.TopicMissing), name, "")
+			found.AddTopic(finding.Of(status.TopicMissing), name, "")
 		case rebuilt[name] || record == nil && measured.Source.Empty(name):
 			inFull[name] = topic
 		case record == nil || measured.SourceRecreated(name):
-			found.AddTopic(finding.Fails.On(status.TopicRecreated), name, "on {source}")
+			found.AddTopic(finding.Of(status.TopicRecreated), name, "on {source}")
 		case measured.Target.Recreated(topic.Target, record.TargetID):
 			continues = true
-			found.AddTopic(finding.Fails.On(status.TopicRecreated).UnlessAccepted(), name,
+			found.AddTopic(finding.Of(status.TopicRecreated).In(status.CaseOnTarget), name,
 				"on {target}, so its records would follow those of the old topic on {source}")
 		default:
 			continues = true
@@ -135,14 +135,14 @@ func Seeds(
 	for _, partition := range reversal.Partitions {
 		seed, exists := reversal.SeedOf(partition)
 		if seed.Partition.Partition != partition.Partition {
-			found.AddPartition(finding.Fails.On(status.FailbackImpossible), partition,
+			found.AddPartition(finding.Of(status.FailbackImpossible), partition,
 				"it was mirrored to a partition with another number")
 		}
 		if !exists || !reversal.Filled {
 			continue
 		}
 		if shifts := seedShifts(&seed, reversal.Target.Of(seed.Partition).Start); shifts != "" {
-			found.AddPartition(finding.Warns.On(status.OffsetsDiffer), partition, shifts)
+			found.AddPartition(finding.Of(status.OffsetsDiffer), partition, shifts)
 		}
 	}
 
@@ -155,7 +155,7 @@ func Seeds(
 			gap.At = now
 			gap.Accepted = now
 			deleted[name] = append(deleted[name], gap)
-			found.AddPartition(finding.Fails.On(status.LogTruncated).UnlessAccepted(),
+			found.AddPartition(finding.Of(status.LogTruncated),
 				route.Partition{Topic: name, Partition: gap.Partition}, fmt.Sprintf("offsets %d to %d", gap.From, gap.To-1))
 		}
 	}
@@ -174,7 +174,7 @@ func PartitionsToAdd(observed *observe.Observation, addsPartitions bool) (found 
 			have = int(saved.Partitions)
 		}
 		if want := len(observed.Target.Partitions(observed.Topics[name].Target)); 0 < have && have < want {
-			found.AddTopic(finding.Warns.On(code), name, fmt.Sprintf("from %d to %d on {source}", have, want))
+			found.AddTopic(finding.Of(code), name, fmt.Sprintf("from %d to %d on {source}", have, want))
 		}
 	}
 	return found
@@ -183,11 +183,11 @@ func PartitionsToAdd(observed *observe.Observation, addsPartitions bool) (found 
 // Abandoned is like Quiet, for a source that the applications have left. No producer may be left to end a transaction, so
 // the finding has the command that aborts it.
 func Abandoned(observed *observe.Observation, growing map[route.Partition]bool) finding.Set {
-	found := Quiet(observed, growing).Without(status.OpenTransaction)
+	found := stillWritten(observed, growing)
 	for _, p := range slices.SortedFunc(maps.Keys(observed.OpenTransactions()), route.Partition.Compare) {
-		found.AddPartition(finding.Waits.On(status.OpenTransaction), p, observed.Source.DescribeOpenTransaction(p))
+		found.AddPartition(finding.Of(status.OpenTransaction), p, observed.Source.DescribeOpenTransaction(p))
 	}
-	return found.UnlessAccepted()
+	return found
 }
 
 // OldSourceFacts is what OldSource needs to know apart from the logs.
@@ -203,16 +203,15 @@ type OldSourceFacts struct {
 // OldSource checks that the source is only the standby of the topics that a failback rebuilds.
 func OldSource(measured *gaps.Measurement, rebuild *Rebuild, facts OldSourceFacts) (found finding.Set) {
 	if measured.Replacement != nil && !facts.AllPromoted {
-		rule := finding.Fails.On(status.NotPromoted)
-		rule.Case = status.CaseStillMirrored
-		found.Add(rule, "{source} was replaced, but the route still mirrors topics from it")
+		reason := finding.Of(status.NotPromoted).In(status.CaseStillMirrored)
+		found.Add(reason, "{source} was replaced, but the route still mirrors topics from it")
 	}
-	impossible := finding.Fails.On(status.FailbackImpossible)
+	impossible := finding.Of(status.FailbackImpossible)
 	for _, name := range rebuild.Names() {
 		record := measured.Promotions.Promoted[name]
 		unread := record != nil && len(record.AbandonedTails()) > 0 && !record.Rebuilt.Deleted()
 		if unread && measured.Source.Recreated(name, record.SourceID) {
-			found.AddTopic(finding.Warns.On(status.StrandedUnrecoverable), name, "")
+			found.AddTopic(finding.Of(status.StrandedUnrecoverable), name, "")
 		}
 		switch {
 		case facts.PromotedBack[name]:
@@ -227,7 +226,7 @@ func OldSource(measured *gaps.Measurement, rebuild *Rebuild, facts OldSourceFact
 		for _, p := range measured.Source.Partitions(name) {
 			// A rebuild needs no cutover offsets, and Abandoned reports the transaction that hides them.
 			if cause := cmp.Or(facts.Unreadable[p], measured.Failed[p]); cause != nil && !measured.Hanging(p) {
-				found.AddPartition(finding.Delays.On(status.LogsNotCompared), p, cause.Error())
+				found.AddPartition(finding.Of(status.LogsNotCompared), p, cause.Error())
 			}
 		}
 	}

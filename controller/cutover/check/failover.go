@@ -12,45 +12,45 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// SourceLost checks that the source is unreachable and that a failover is possible, and warns of missing records.
-// See Failover for flushed.
-func SourceLost(observed *observe.Observation, accepted status.Accepted, flushed bool) (found finding.Set) {
-	reachable := finding.Refuses.On(status.SourceReachable).UnlessAccepted()
+// SourceLost checks that the source is unreachable and that a failover is possible, and lists the missing records.
+// It omits the other facts of the topics that the policy delays. See Failover for flushed.
+func SourceLost(observed *observe.Observation, policy finding.Policy, flushed bool) (found finding.Set) {
+	reachable := finding.Of(status.SourceReachable)
 	worker := observed.Status.SourceReachedBy
 	if err := observed.Source.Err; err == nil {
 		found.Add(reachable, "")
 	} else if worker != "" && !errors.Is(err, observe.ErrNotRead) {
 		found.Add(reachable, "worker "+worker+" reaches it, but the leader does not")
 	}
-	found = append(found, Failover(observed, accepted, flushed)...)
+	found = append(found, Failover(observed, policy, flushed)...)
 
-	others := observed.Without(found.Delayed(accepted))
-	return slices.Concat(found, missingRecords(others), Equivalent(others).AsWarnings())
+	others := observed.Without(found.Delayed(policy))
+	return slices.Concat(found, missingRecords(others), Equivalent(others))
 }
 
 // Failover reports what would refuse or delay a failover if the source were lost. The status shows the same result, so
 // every such rule belongs here, or in gateways.CheckSwitch. flushed is true after the first step of a failover, which
 // has waited for the spill files and has reported those that remain.
-func Failover(observed *observe.Observation, accepted status.Accepted, flushed bool) finding.Set {
-	return WithFailoverOfGroups(FailoverOfLogs(observed, accepted, flushed), observed, accepted)
+func Failover(observed *observe.Observation, policy finding.Policy, flushed bool) finding.Set {
+	return WithFailoverOfGroups(FailoverOfLogs(observed, policy, flushed), observed, policy)
 }
 
 // FailoverOfLogs is the part of Failover that does not depend on Observation.Groups.
-func FailoverOfLogs(observed *observe.Observation, accepted status.Accepted, flushed bool) finding.Set {
+func FailoverOfLogs(observed *observe.Observation, policy finding.Policy, flushed bool) finding.Set {
 	found := Target(observed)
 	if len(found) > 0 {
 		return found
 	}
 	for _, name := range observed.Names() {
 		if observed.Topics[name].Target == "" {
-			found.AddTopic(finding.Refuses.On(status.FailoverBlocked), name, "")
+			found.AddTopic(finding.Of(status.FailoverBlocked), name, "")
 		}
 	}
-	found = append(found, TargetLeaders(observed).UnlessAccepted()...)
+	found = append(found, TargetLeaders(observed)...)
 
 	// A failover deletes the fillers before the first record itself. It never deletes those of a compacted partition,
 	// because the records between them may have no other copy.
-	for _, p := range observed.Without(found.Delayed(accepted)).Partitions {
+	for _, p := range observed.Without(found.Delayed(policy)).Partitions {
 		if padding := observed.CheckpointOf(p).Padding; padding.Active() && observed.Fillers[p] != nil {
 			end := observed.Target.Of(observed.TargetOf(p)).End
 			found = append(found, ReadableFillers(p, padding, end, observed.Fillers[p])...)
@@ -59,71 +59,68 @@ func FailoverOfLogs(observed *observe.Observation, accepted status.Accepted, flu
 
 	if !flushed {
 		for _, p := range observed.Partitions { // the lag of the first step ends by itself, but a pause does not
-			found = append(found, Flushed(observed.Reported(p), route.NoOffset, finding.Delays, false)...)
+			found = append(found, Flushed(observed.Reported(p), route.NoOffset, false)...)
 		}
 	}
 	return found
 }
 
 // WithFailoverOfGroups adds the rest of Failover to a copy of the result of FailoverOfLogs.
-func WithFailoverOfGroups(ofLogs finding.Set, observed *observe.Observation, accepted status.Accepted) finding.Set {
+func WithFailoverOfGroups(ofLogs finding.Set, observed *observe.Observation, policy finding.Policy) finding.Set {
 	if Unreachable(ofLogs) {
 		return slices.Clone(ofLogs)
 	}
-	return slices.Concat(ofLogs, LastKnownGroups(observed.Without(ofLogs.Delayed(accepted))))
+	return slices.Concat(ofLogs, LastKnownGroups(observed.Without(ofLogs.Delayed(policy))))
 }
 
-// ReadableFillers delays a partition whose fillers before an offset the cutover cannot delete. The finding cannot be
-// accepted, because consumers would take the fillers for records.
+// ReadableFillers reports a partition whose fillers before an offset the cutover cannot delete. Consumers would take the
+// fillers for records.
 func ReadableFillers(p route.Partition, padding offsets.Padding, end route.Offset, cause error) (found finding.Set) {
 	code := status.FillersReadable
 	if padding.Copies() {
 		code = status.FillersBetweenRecords
 	}
-	found.AddPartition(finding.Delays.On(code), p, fmt.Sprintf("offset %d: %v", end, cause))
+	found.AddPartition(finding.Of(code), p, fmt.Sprintf("offset %d: %v", end, cause))
 	return found
 }
 
-// missingRecords warns of the partitions for which the target may lack more records than the lag shows.
+// missingRecords lists the partitions for which the target may lack more records than the lag shows.
 func missingRecords(observed *observe.Observation) (found finding.Set) {
 	for _, partition := range observed.Partitions {
-		warn := func(code status.Code, detail string) { found.AddPartition(finding.Warns.On(code), partition, detail) }
+		add := func(code status.Code, detail string) { found.AddPartition(finding.Of(code), partition, detail) }
 		_, started := observed.Started(partition)
 		reported := observed.Reported(partition)
 		switch changed, detail := logChange(observed, partition); {
 		case reported.Halt() != nil:
-			warn(status.PartitionHalted, reported.Reason)
+			add(status.PartitionHalted, reported.Reason)
 		case changed != "":
-			warn(changed, detail)
+			add(changed, detail)
 		case reported.State == status.StatePaused:
-			warn(status.PartitionPaused, "")
+			add(status.PartitionPaused, "")
 		case observed.CheckpointOf(partition).Padding.Copies():
-			warn(status.RecordsMissing,
+			add(status.RecordsMissing,
 				"the first copy is incomplete; the failover reads all of it, and delays the topic if it has filler records")
 		case !started:
-			warn(status.PartitionNotStarted, "no checkpoint, so all its records may be missing")
+			add(status.PartitionNotStarted, "no checkpoint, so all its records may be missing")
 		}
 	}
 	return found
 }
 
 // Flushed checks that the target has acknowledged the records that the worker of a partition has fetched before an
-// offset. A finding that waiting can resolve has the given effect. maySpill is true if a worker can have spill files
-// that it does not report.
-func Flushed(
-	reported *status.Partition, fetched route.Offset, effect finding.Effect, maySpill bool,
-) (found finding.Set) {
+// offset. maySpill is true if a worker can have spill files that it does not report.
+func Flushed(reported *status.Partition, fetched route.Offset, maySpill bool) (found finding.Set) {
 	p := reported.Source()
 	spilled := reported.SpilledBytes > 0
 	paused := reported.State == status.StatePaused
 	switch sending := observe.Sending(reported); {
 	case sending && reported.Acked < min(reported.Position, fetched):
-		found.AddPartition(effect.On(status.Lagging), p, "")
+		found.AddPartition(finding.Of(status.Lagging), p, "")
 	case sending || reported.Acked >= max(0, reported.Position):
 	case paused && spilled:
-		found.AddPartition(effect.On(status.SpillNotWritten).UnlessAccepted(), p, "paused")
-	case spilled || maySpill && !paused: // a partition cannot start without the source, so waiting is useless
-		found.AddPartition(finding.Warns.On(status.SpillNotWritten), p, "")
+		found.AddPartition(finding.Of(status.SpillNotWritten), p, "paused")
+	case spilled || maySpill && !paused:
+		found.AddPartition(finding.Of(status.SpillNotWritten).In(status.CaseNotRunning), p, "")
 	}
 	return found
 }

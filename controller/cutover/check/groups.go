@@ -13,78 +13,78 @@ import (
 )
 
 // Groups checks that the groups neither skip nor repeat a record on the target after a drain. Their offsets are no longer
-// synced after the promotion, so it also waits for a group that could still make progress on the source. ends is the
+// synced after the promotion, so it also lists a group that could still make progress on the source. ends is the
 // result of Observer.RecordEnds, and may be nil.
 func Groups(observed *observe.Observation, ends map[route.Partition]boundary.Ending) finding.Set {
 	found := ReleasedGroups(observed, false)
 	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
 		if stillReads(&group, observed, ends) {
-			found.AddGroup(finding.Waits.On(status.GroupActive).UnlessAccepted(), group.Group, "")
+			found.AddGroup(finding.Of(status.GroupActive), group.Group, "")
 		}
 	}
 	return found
 }
 
-// ReleasedGroups is like Groups, for members that have released their partitions. With leavesPending, it only warns of
-// the offsets in unfinished transactions. No Kafka API names the producer of such an offset, so a switch cannot abort it.
+// ReleasedGroups is like Groups, for members that have released their partitions. leavesPending is true if the operator has
+// given up the offsets in unfinished transactions. No Kafka API names the producer of such an offset, so a switch cannot
+// abort it.
 func ReleasedGroups(observed *observe.Observation, leavesPending bool) finding.Set {
-	return groupRisks(observed, true, func(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
-		if leavesPending && risk.Pending && !group.Stale() && group.Held == "" {
-			return finding.Warns
-		}
-		return riskInPromote(group, risk)
+	return groupRisks(observed, true, func(group *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
+		reason := riskAfterDrain(group, risk)
+		reason.Resolved = leavesPending && risk.Pending && !group.Stale() && group.Held == ""
+		return reason, true
 	})
 }
 
 // RunningGroups is like Groups before a client switch. It omits what running clients cause, and what a hold resolves.
 func RunningGroups(observed *observe.Observation) finding.Set {
-	return groupRisks(observed, true, func(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
-		if risk.Code == status.GroupRepeatsRecords && risk.Cause == groupsync.CauseLag {
-			return ""
-		}
-		return riskInPromote(group, risk)
+	return groupRisks(observed, true, func(group *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
+		ahead := risk.Code == status.GroupRepeatsRecords && risk.Cause == groupsync.CauseLag
+		return riskAfterDrain(group, risk), !ahead
 	})
 }
 
-// LastKnownGroups checks that the groups skip no record on the target. It waits only for what needs no source.
+// LastKnownGroups checks that the groups skip no record on the target. It omits what only the source could resolve.
 func LastKnownGroups(observed *observe.Observation) finding.Set {
-	return groupRisks(withoutEmptied(observed), false, riskInFailover)
+	return groupRisks(withoutEmptied(observed), false, func(_ *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
+		return riskWithoutSource(risk), risk.Cause != groupsync.CauseSource || risk.MaySkip
+	})
 }
 
-// riskInPromote waits for the risks that time resolves, and refuses the others.
-func riskInPromote(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
+// riskAfterDrain distinguishes the risks that time resolves.
+func riskAfterDrain(group *groupsync.Group, risk *groupsync.Risk) finding.Reason {
+	reason := finding.Reason{Code: risk.Code, Remedy: remedyFor(risk)}
 	temporary := []groupsync.Cause{groupsync.CauseLag, groupsync.CauseTarget, groupsync.CauseMembers}
 	switch {
 	case group.Stale() || slices.Contains(temporary, risk.Cause):
-		return finding.Waits
-	case risk.Cause == groupsync.CauseLiveMembers: // a running plan waits, because their session timeout may be longer
-		return finding.Refuses
+		return reason.In(status.CaseTemporary)
+	case risk.Cause == groupsync.CauseLiveMembers:
+		return reason.In(status.CaseLiveMembers)
 	}
-	return finding.Fails
+	return reason
 }
 
-// riskInFailover blocks only for records that a group would skip. A client on the target must not be able to delay a
-// failover, and `groups sync --force` can still replace its offset afterwards.
-func riskInFailover(_ *groupsync.Group, risk *groupsync.Risk) finding.Effect {
+// riskWithoutSource has a separate case for the risks that a client on the target has caused. Such a client must not be able
+// to delay a failover, and `groups sync --force` can still replace its offset afterwards.
+func riskWithoutSource(risk *groupsync.Risk) finding.Reason {
+	reason := finding.Of(risk.Code)
 	switch {
-	case risk.Cause == groupsync.CauseSource && !risk.MaySkip:
-		return ""
-	case risk.ByClient || risk.Code == status.GroupRepeatsRecords:
-		return finding.Warns
-	case risk.Cause == groupsync.CauseTarget:
-		return finding.Waits
-	case risk.MaySkip:
-		return finding.Fails
+	case risk.ByClient:
+		return reason.In(status.CaseUsedOnTarget)
+	case risk.Cause == groupsync.CauseTarget && risk.Code != status.GroupRepeatsRecords:
+		return reason.In(status.CaseTemporary)
+	case !risk.MaySkip:
+		return reason.In(status.CaseNoSkips)
 	}
-	return finding.Warns
+	return reason
 }
 
-// groupRisks returns a finding for each risk that has an effect. drained is true if the cutover needs the source.
+// groupRisks returns a fact for each risk to which classify gives a reason. drained is true if the cutover needs the source.
 func groupRisks(
-	observed *observe.Observation, drained bool, effectOf func(*groupsync.Group, *groupsync.Risk) finding.Effect,
+	observed *observe.Observation, drained bool, classify func(*groupsync.Group, *groupsync.Risk) (finding.Reason, bool),
 ) (found finding.Set) {
 	if observed.Groups == nil {
-		found.Add(finding.Warns.On(status.GroupSyncOff), "")
+		found.Add(finding.Of(status.GroupSyncOff), "")
 		return found
 	}
 	identical := drained && !slices.ContainsFunc(observed.Partitions, func(p route.Partition) bool {
@@ -93,25 +93,22 @@ func groupRisks(
 	})
 	found = groupWarnings(observed, identical)
 	if observed.Groups.Outdated {
-		found.Add(finding.Fails.On(status.GroupsNotChecked).UnlessAccepted(), "")
+		found.Add(finding.Of(status.GroupsNotChecked), "")
 	}
 	if drained && observed.Groups.Error != "" {
-		found.Add(finding.Waits.On(status.GroupNotSynced).UnlessAccepted(), observed.Groups.Error)
+		found.Add(finding.Of(status.GroupNotSynced).In(status.CaseTemporary), observed.Groups.Error)
 	}
 
 	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
-		var listed []finding.Rule
+		var listed []finding.Reason
 		for _, risk := range group.Risks() {
-			rule := effectOf(&group, &risk).On(risk.Code)
-			rule.Acceptable = rule.Effect != finding.Warns
-			rule.Case = remedyFor(&risk, drained)
-			rule.Resolved = drained && rule.Effect == finding.Warns // the operator has accepted open_transaction
-			if rule.Effect == "" || slices.Contains(listed, rule) {
+			reason, applies := classify(&group, &risk)
+			if !applies || slices.Contains(listed, reason) {
 				continue
 			}
-			listed = append(listed, rule)
-			item := finding.Item{
-				Rule: rule, Scope: status.ScopeGroup, Subject: group.Group, Detail: risk.Detail, Topics: risk.Topics,
+			listed = append(listed, reason)
+			item := finding.Fact{
+				Reason: reason, Scope: status.ScopeGroup, Subject: group.Group, Detail: risk.Detail, Topics: risk.Topics,
 			}
 			found = append(found, item)
 		}
@@ -120,13 +117,7 @@ func groupRisks(
 }
 
 // remedyFor selects the remedy that makes a group exact. The result is empty for the general remedy of the code.
-func remedyFor(risk *groupsync.Risk, drained bool) status.Case {
-	if !drained {
-		if risk.ByClient && risk.Code == status.GroupSkipsRecords {
-			return status.CaseUsedOnTarget
-		}
-		return ""
-	}
+func remedyFor(risk *groupsync.Risk) status.Case {
 	switch risk.Cause {
 	case groupsync.CauseLag, groupsync.CauseTarget:
 		return status.CaseSyncing
@@ -141,22 +132,22 @@ func remedyFor(risk *groupsync.Risk, drained bool) status.Case {
 	}
 }
 
-// OneCluster checks that no group runs on both clusters. It waits for consumers that may have stopped already, because a
-// broker that has restarted lists its former members until they expire. err is the error of the search.
+// OneCluster checks that no group runs on both clusters. Consumers that are not known to be live may have stopped already,
+// because a broker that has restarted lists its former members until they expire. err is the error of the search.
 func OneCluster(overlaps []groupsync.Overlap, err error, standby string, ignored []status.Ignore) (found finding.Set) {
-	waits := finding.Waits.On(status.GroupOnBothClusters).UnlessAccepted()
+	possible := finding.Of(status.GroupOnBothClusters)
 	listed := map[string]bool{}
-	for _, rule := range []finding.Rule{finding.Fails.On(waits.Code).UnlessAccepted(), waits} {
+	for _, reason := range []finding.Reason{possible.In(status.CaseLiveMembers), possible} {
 		for _, overlap := range overlaps {
-			item := waits.Code.Of(status.ScopeGroup, overlap.Group, overlap.Describe(standby))
-			if (overlap.Live || rule == waits) && !listed[overlap.Group] && !status.Ignored(ignored, item) {
+			item := reason.Code.Of(status.ScopeGroup, overlap.Group, overlap.Describe(standby))
+			if (overlap.Live || reason == possible) && !listed[overlap.Group] && !status.Ignored(ignored, item) {
 				listed[overlap.Group] = true
-				found.AddCondition(rule, &item)
+				found.AddCondition(reason, &item)
 			}
 		}
 	}
 	if err != nil {
-		found.Add(waits, "this is not known yet, because the groups cannot be read: "+err.Error())
+		found.Add(possible, "this is not known yet, because the groups cannot be read: "+err.Error())
 	}
 	return found
 }
@@ -168,11 +159,11 @@ func groupWarnings(observed *observe.Observation, identical bool) (found finding
 	keepsOffsets := func(topic string) bool { return identical && observed.Selects(topic) }
 	for _, group := range observed.Groups.Groups {
 		if slices.ContainsFunc(topicsOf(&group), observed.Selects) && group.LosesLocalState(keepsOffsets) {
-			found.AddGroup(finding.Warns.On(status.StreamsStateInvalid), group.Group, "")
+			found.AddGroup(finding.Of(status.StreamsStateInvalid), group.Group, "")
 		}
 	}
 	for _, pattern := range observed.Groups.Unmatched {
-		found.Add(finding.Warns.On(status.GroupPatternUnmatched), pattern)
+		found.Add(finding.Of(status.GroupPatternUnmatched), pattern)
 	}
 	return found
 }
@@ -219,15 +210,15 @@ func Applications(observed *observe.Observation, ignored []status.Ignore) (items
 	return slices.DeleteFunc(items, func(c status.Condition) bool { return status.Ignored(ignored, c) })
 }
 
-// WholeApplications delays all topics of an application while one of them is delayed. The application could run on
+// WholeApplications lists all topics of an application while one of them is delayed. The application could run on
 // neither cluster if the plan then timed out. A topic is delayed if it is pending, but not observed.
 func WholeApplications(
-	observed *observe.Observation, pending func(topic string) bool, accepted status.Accepted,
+	observed *observe.Observation, pending func(topic string) bool, policy finding.Policy,
 ) (found finding.Set) {
 	if observed.Groups == nil {
 		return nil
 	}
-	rule := finding.Delays.On(status.ApplicationSplit).UnlessAccepted()
+	reason := finding.Of(status.ApplicationSplit).In(status.CasePartlyDelayed)
 	moving := observed
 	delayed := func(name string) bool { return pending(name) && !moving.Selects(name) }
 	for before := 0; before != len(moving.Topics); { // applications can share topics
@@ -240,10 +231,10 @@ func WholeApplications(
 			}
 			for _, name := range topics {
 				if moving.Selects(name) {
-					found.AddTopic(rule, name, group.Group+" also uses "+topics[cause]+", which is delayed")
+					found.AddTopic(reason, name, group.Group+" also uses "+topics[cause]+", which is delayed")
 				}
 			}
-			moving = moving.Without(found.Delayed(accepted))
+			moving = moving.Without(found.Delayed(policy))
 		}
 	}
 	return found

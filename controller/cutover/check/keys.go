@@ -6,14 +6,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Keys lists the compacted partitions whose keys differ, and waits for the comparison of the suspect ones.
+// Keys lists the compacted partitions whose keys differ, and the suspect ones that have not been compared.
 func Keys(observed *observe.Observation) (found finding.Set) {
 	for _, p := range observed.Partitions {
 		switch verdict, listed := observed.Keys[p]; {
 		case verdict.Differing > 0:
-			found.AddPartition(finding.Fails.On(status.KeysDiffer).UnlessAccepted(), p, verdict.Detail)
+			found.AddPartition(finding.Of(status.KeysDiffer), p, verdict.Detail)
 		case listed:
-			found.AddPartition(finding.Waits.On(status.KeysNotCompared).UnlessAccepted(), p, verdict.Detail)
+			found.AddPartition(finding.Of(status.KeysNotCompared), p, verdict.Detail)
 		}
 	}
 	return found

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Limits turns the conditions that limit the readiness into findings for the observed topics, with their effects on a
-// promote. wholeRoute is true if the cutover also concerns the configured topics that are not mirrored.
+// Limits turns the conditions that limit the readiness into facts about the observed topics. wholeRoute is true if the
+// cutover also concerns the configured topics that are not mirrored.
 func Limits(observed *observe.Observation, conditions []status.Condition, wholeRoute bool) (found finding.Set) {
 	starting := slices.ContainsFunc(observed.Partitions, func(p route.Partition) bool {
 		return observed.Reported(p).State == status.StateStarting
@@ -35,20 +35,18 @@ func Limits(observed *observe.Observation, conditions []status.Condition, wholeR
 			continue
 		}
 
-		effect := effectOnPromote(limit)
+		reason := finding.Reason{Code: limit.Code, OfStatus: true}
 		switch {
 		case ofUnmirroredTopic && !wholeRoute:
-			effect = finding.Warns
-		case limit.Code == status.ClustersNotCompared: // a partition that cannot be read delays only its own topic
-			effect = finding.Warns
+			reason.Case = status.CaseUnselected
 		case limit.Code == status.OffsetsDiffer && filling[cmp.Or(limit.Subjects...)]:
-			effect = finding.Warns
-		case starting && effect == finding.Refuses: // a target topic and its ACLs may not exist yet
-			effect = finding.Waits
+			reason.Case = status.CaseFilling
+		case starting:
+			reason.Case = status.CaseStarting
 		}
 
-		found = append(found, finding.Item{
-			Rule:    finding.Rule{Code: limit.Code, Effect: effect, Acceptable: effect != finding.Warns, OfStatus: true},
+		found = append(found, finding.Fact{
+			Reason:  reason,
 			Scope:   limit.Scope,
 			Subject: strings.Join(limit.Subjects, ", "),
 			Detail:  limit.Message,
@@ -104,31 +102,11 @@ func topicsConcerned(observed *observe.Observation, limit *status.Condition) (to
 	return topics, len(topics) > 0
 }
 
-// effectOnPromote derives the effect of a condition from the catalogue.
-func effectOnPromote(limit *status.Condition) finding.Effect {
-	switch entry := limit.Code.Entry(); {
-	case entry.Failover == status.ReadyWithLimits || entry.OnPromote == status.PromoteWarns:
-		return finding.Warns
-	case entry.OnPromote == status.PromoteWaits:
-		return finding.Waits
-	case entry.State == "":
-		// The mirror is running normally, so waiting changes nothing. An example is an ACL that the target lacks.
-		return finding.Refuses
-	case entry.Records && entry.State == status.StateDegraded:
-		// The target may lack records. Drained names only one cause for each partition, and that may be the lag.
-		return finding.Waits
-	case limit.Scope == status.ScopePartition:
-		// Drained decides from the state of the partition and from both logs. A paused partition may have no lag.
-		return finding.Warns
-	}
-	return finding.Waits // the route is starting, or is retrying a request
-}
-
-// Outages waits for the causes that keep a leader from running any cutover.
+// Outages lists the causes that keep a leader from running any cutover.
 func Outages(observed *observe.Observation) (found finding.Set) {
 	for _, limit := range observed.Status.Limits {
 		if limit.PreventsComparison() && !superseded(observed, limit.Code) {
-			found.AddCondition(finding.Waits.On(limit.Code), &limit)
+			found.AddCondition(finding.Of(limit.Code).In(status.CaseOutage), &limit)
 		}
 	}
 	return found

@@ -29,11 +29,12 @@ func TestEffectOfALimitOnThePromoteOfOneTopic(t *testing.T) {
 		for _, limit := range limits {
 			var effect finding.Effect
 			for _, item := range Limits(observed, []status.Condition{limit}, false) {
-				effect = item.Effect
-				require.Equal(t, finding.Warns, item.EffectWith(status.RisksOf(limit.Code)))
+				effect = promote().EffectOf(&item)
+				require.Equal(t, finding.Warns, promote(limit.Code).EffectOf(&item))
+				require.Equal(t, finding.Warns, failover().EffectOf(&item))
 			}
 			require.Equal(t, want, effect, limit)
 		}
 	}
-	require.True(t, Limits(observed, []status.Condition{missing}, true).Blocks(nil))
+	require.True(t, Limits(observed, []status.Condition{missing}, true).Blocks(promote()))
 }

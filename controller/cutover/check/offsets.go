@@ -21,29 +21,29 @@ func Boundaries(measured *gaps.Measurement) (found finding.Set) {
 		switch at, compared := measured.Boundaries[p]; {
 		case !compared:
 			cause := cmp.Or(measured.Failed[p], boundary.ErrSourceReplaced)
-			found.AddPartition(finding.Delays.On(status.LogsNotCompared), p, cause.Error())
+			found.AddPartition(finding.Of(status.LogsNotCompared), p, cause.Error())
 		case at.Inexact:
-			found.AddPartition(finding.Fails.On(status.CutoverInexact).UnlessAccepted(), p, at.Reason)
+			found.AddPartition(finding.Of(status.CutoverInexact), p, at.Reason)
 		case at.Reason != "":
-			found.AddPartition(finding.Warns.On(status.CutoverRewound), p,
+			found.AddPartition(finding.Of(status.CutoverRewound), p,
 				fmt.Sprintf("offset %d on {source}, and %d on {target}", at.Checkpoint.SourceOffset, at.Checkpoint.TargetOffset))
 		}
 	}
 	return found
 }
 
-// UnknownTails warns of the promoted partitions whose source could not be read. With onlyIfLagging, it omits those
+// UnknownTails lists the promoted partitions whose source could not be read. With onlyIfLagging, it omits those
 // whose last known log end offset was mirrored.
 func UnknownTails(promoted map[string]*topicstate.Promotion, onlyIfLagging bool) (found finding.Set) {
 	for p, cut := range topicstate.Partitions(promoted) {
 		if cut.Missing() < 0 && (!onlyIfLagging || cut.SourceEnd() > cut.Source) {
-			found.AddPartition(finding.Warns.On(status.StrandedUnknown), p, fmt.Sprintf("from offset %d", cut.Source))
+			found.AddPartition(finding.Of(status.StrandedUnknown), p, fmt.Sprintf("from offset %d", cut.Source))
 		}
 	}
 	return found
 }
 
-// IdenticalOffsets warns of the promoted partitions for which an offset that an application has stored outside Kafka
+// IdenticalOffsets lists the promoted partitions for which an offset that an application has stored outside Kafka
 // refers to another record on the target. It finds nothing without route.preserve_offsets.
 func IdenticalOffsets(measured *gaps.Measurement) (found finding.Set) {
 	if !measured.Filled {
@@ -53,13 +53,13 @@ func IdenticalOffsets(measured *gaps.Measurement) (found finding.Set) {
 		checkpoint := finalCheckpoint(measured, p)
 		shorter := checkpoint.TargetOffset < checkpoint.SourceOffset
 		if shifts := boundary.Shifts(&checkpoint, measured.Source.Of(p).Start, shorter); shifts != "" {
-			found.AddPartition(finding.Warns.On(status.OffsetsDiffer), p, shifts)
+			found.AddPartition(finding.Of(status.OffsetsDiffer), p, shifts)
 		}
 	}
 	return found
 }
 
-// StoredOffsets warns of the promoted partitions for which an offset that an application has stored outside Kafka may
+// StoredOffsets lists the promoted partitions for which an offset that an application has stored outside Kafka may
 // be after the mirrored records. It finds nothing without route.preserve_offsets.
 func StoredOffsets(measured *gaps.Measurement) (found finding.Set) {
 	if !measured.Filled {
@@ -68,7 +68,7 @@ func StoredOffsets(measured *gaps.Measurement) (found finding.Set) {
 	for p, cut := range topicstate.Partitions(measured.Promoted) {
 		if cut.Missing() != 0 { // only the source can prove the offsets of the copies after the checkpoint
 			valid := max(0, min(finalCheckpoint(measured, p).SourceOffset, cut.Source))
-			found.AddPartition(finding.Warns.On(status.StoredOffsetsAhead), p, fmt.Sprintf("offset %d", valid))
+			found.AddPartition(finding.Of(status.StoredOffsetsAhead), p, fmt.Sprintf("offset %d", valid))
 		}
 	}
 	return found
@@ -89,10 +89,9 @@ func seedShifts(seed *offsets.Checkpoint, start route.Offset) string {
 	return boundary.Shifts(seed, start, missing < 0 || missing > offsets.MaxMarkers)
 }
 
-// SwitchBack warns of the partitions whose offsets would prevent a switch back to the source after a failback.
+// SwitchBack lists the partitions whose offsets would prevent a switch back to the source after a failback.
 func SwitchBack(reversal *Reversal) (found finding.Set) {
-	rule := finding.Warns.On(status.OffsetsDiffer)
-	rule.Case = status.CaseLaterSwitch
+	reason := finding.Of(status.OffsetsDiffer).In(status.CaseLaterSwitch)
 	for _, p := range reversal.Partitions {
 		seed, exists := reversal.SeedOf(p)
 		if !exists || seed.Partition.Topic != p.Topic {
@@ -104,13 +103,13 @@ func SwitchBack(reversal *Reversal) (found finding.Set) {
 			shifts = seedShifts(&seed, start)
 		}
 		if shifts != "" {
-			found.AddPartition(rule, p, shifts)
+			found.AddPartition(reason, p, shifts)
 		}
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(reversal.InFull)) {
 		if !reversal.Filled && reversal.InFull[name].Target == name {
-			found.AddTopic(rule, name, "if its log has holes or expired records, because it is copied in full")
+			found.AddTopic(reason, name, "if its log has holes or expired records, because it is copied in full")
 		}
 	}
 	return found

@@ -18,7 +18,7 @@ func SamePartitions(observed *observe.Observation) (found finding.Set) {
 		onTarget := len(observed.Target.Partitions(topic.Target))
 		aboutToGrow := onTarget < onSource && observed.AddsPartitions
 		if onSource > 0 && onTarget > 0 && onSource != onTarget && !aboutToGrow {
-			found.AddTopic(finding.Refuses.On(status.PartitionCountsDiffer).UnlessAccepted(), name,
+			found.AddTopic(finding.Of(status.PartitionCountsDiffer), name,
 				fmt.Sprintf("%d on {source}, and %d on {target}", onSource, onTarget))
 		}
 	}

@@ -107,12 +107,15 @@ func (r *Rebuild) RemainingGaps(name string) []offsets.Gap {
 	return gaps.Flipped(offsets.WithGaps(known, topic.Saved.LostCopies(r.Active, topic.OnActive)...))
 }
 
-// Replaceable checks what every rebuild needs. The records and the settings of the topics have separate checks. The rule
-// impossible is for a topic that the rebuild must not delete.
-func Replaceable(rebuild *Rebuild, createsTopics bool, impossible finding.Rule) (found finding.Set) {
+// Replaceable checks what every rebuild needs. The records and the settings of the topics have separate checks.
+func Replaceable(rebuild *Rebuild, createsTopics bool) (found finding.Set) {
+	impossible := finding.Of(status.FailbackImpossible)
+	if rebuild.OnTarget {
+		impossible = finding.Of(status.RebuildImpossible)
+	}
 	for _, name := range rebuild.Names() {
 		if !rebuild.Topics[name].MayDelete && rebuild.needsDeletion(name) {
-			found.AddTopic(finding.Fails.On(status.TopicRecreated), name,
+			found.AddTopic(finding.Of(status.TopicRecreated), name,
 				"it was missing on {active} when the plan decided to keep it on {standby}")
 		}
 	}
@@ -124,7 +127,7 @@ func Replaceable(rebuild *Rebuild, createsTopics bool, impossible finding.Rule) 
 		for _, p := range rebuild.Standby.Partitions(rebuild.Topics[name].OnStandby) {
 			if err := rebuild.Standby.Offline(p); err != nil {
 				named := route.Partition{Topic: name, Partition: p.Partition}
-				found.AddPartition(finding.Delays.On(status.LogsNotCompared), named, err.Error())
+				found.AddPartition(finding.Of(status.LogsNotCompared), named, err.Error())
 			}
 		}
 	}
@@ -132,7 +135,7 @@ func Replaceable(rebuild *Rebuild, createsTopics bool, impossible finding.Rule) 
 }
 
 // NoConsumers checks that no group has members on the standby that read a topic to delete. members is by group.
-func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member, rule finding.Rule) (found finding.Set) {
+func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member) (found finding.Set) {
 	topics := rebuild.StandbyNames(rebuild.ToDelete())
 	for _, group := range slices.Sorted(maps.Keys(members)) {
 		read := slices.IndexFunc(topics, func(topic string) bool {
@@ -141,7 +144,7 @@ func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member, rule find
 			})
 		})
 		if read >= 0 {
-			found.AddGroup(rule, group, "topic "+topics[read])
+			found.AddGroup(finding.Of(status.StandbyInUse), group, "topic "+topics[read])
 		}
 	}
 	return found
@@ -149,7 +152,7 @@ func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member, rule find
 
 // Mirrored checks that each target topic is the copy of a mirrored source topic. mirrored holds all topics of the direction.
 func Mirrored(observed *observe.Observation, mirrored map[string]observe.Topic) (found finding.Set) {
-	impossible := finding.Fails.On(status.RebuildImpossible)
+	impossible := finding.Of(status.RebuildImpossible)
 	active := map[string]bool{} // the target topics that applications use
 	for _, record := range observed.Promotions.Promoted {
 		active[record.Target] = true
@@ -158,9 +161,7 @@ func Mirrored(observed *observe.Observation, mirrored map[string]observe.Topic) 
 	for _, name := range observed.Names() {
 		switch target := observed.Topics[name].Target; {
 		case observed.Promotions.Promoted[name] != nil || active[target]:
-			promoted := impossible
-			promoted.Case = status.CasePromoted
-			found.AddTopic(promoted, name, "it was promoted, so applications may use it on {target}")
+			found.AddTopic(impossible.In(status.CasePromoted), name, "it was promoted, so applications may use it on {target}")
 		case target == "" || mirrored[name].Target != target:
 			found.AddTopic(impossible, name, "it is not mirrored, or its target topic is unknown")
 		}
@@ -171,12 +172,11 @@ func Mirrored(observed *observe.Observation, mirrored map[string]observe.Topic) 
 // ExclusiveTargets checks that each target topic is the copy of an existing source topic, and of nothing else. writers names
 // another route that writes a target topic, by that topic.
 func ExclusiveTargets(observed *observe.Observation, writers map[string]string) (found finding.Set) {
-	impossible := finding.Fails.On(status.RebuildImpossible)
+	impossible := finding.Of(status.RebuildImpossible)
 	for _, name := range observed.Names() {
 		switch target := observed.Topics[name].Target; {
 		case observed.Source.Missing(route.Partition{Topic: name}):
-			missing := impossible
-			missing.Case = status.CaseSourceMissing
+			missing := impossible.In(status.CaseSourceMissing)
 			found.AddTopic(missing, name, "it does not exist on {active}, so {standby} has the only copy")
 		case writers[target] != "":
 			found.AddTopic(impossible, name, "route "+writers[target]+" also writes its target topic")
@@ -189,7 +189,7 @@ func ExclusiveTargets(observed *observe.Observation, writers map[string]string) 
 func RebuildsComplete(observed *observe.Observation) (found finding.Set) {
 	for _, name := range observed.Names() {
 		if rebuild := observed.Promotions.RebuildOf(name); rebuild != nil && !CopiedAgain(name, rebuild, observed.Status) {
-			found.AddTopic(finding.Waits.On(status.RebuildIncomplete), name, "")
+			found.AddTopic(finding.Of(status.RebuildIncomplete), name, "")
 		}
 	}
 	return found
@@ -229,11 +229,11 @@ func CompactedAlike(standby, active map[string]string) bool {
 	return topicconfig.Compacts(standby) && topicconfig.Compacts(active) && !keepsHistory
 }
 
-// RebuiltConfigs warns if the records of a topic may not return to the standby, because the active cluster deletes them
+// RebuiltConfigs reports a topic whose records may not return to the standby, because the active cluster deletes them
 // earlier than the standby would. The arguments are the effective configs.
 func RebuiltConfigs(name string, standby, active map[string]string) (found finding.Set) {
 	for _, c := range topicconfig.Deleting(conflicts(standby, active)) {
-		found.AddTopic(finding.Warns.On(status.CopiesMayExpire), name, c.Key+"="+c.Value)
+		found.AddTopic(finding.Of(status.CopiesMayExpire), name, c.Key+"="+c.Value)
 	}
 	return found
 }
@@ -287,43 +287,40 @@ func (d Discarded) covers(r *copyscan.UniqueRange) bool {
 	})
 }
 
-// UniqueRecords lists the records that only the standby has. They block a rebuild unless they are discarded, or their
-// code is accepted.
+// UniqueRecords lists the records that only the standby has.
 func UniqueRecords(ranges []copyscan.UniqueRange, allowed Discarded) (found finding.Set) {
 	for _, r := range ranges {
-		rule := deletionOf(&r).UnlessAccepted()
-		if allowed.covers(&r) {
-			rule = finding.Rule{Code: r.Code, Effect: finding.Warns, Resolved: true}
-		}
-		found.AddPartition(rule, r.Source(), r.Describe())
+		reason := deletionOf(&r)
+		reason.Resolved = allowed.covers(&r)
+		found.AddPartition(reason, r.Source(), r.Describe())
 	}
 	return found
 }
 
-// CompactedRecords warns of the records that a scan has taken for compacted. The logs cannot prove that, because a
+// CompactedRecords lists the records that a scan has taken for compacted. The logs cannot prove that, because a
 // truncation that no worker has noticed can leave the same unused offsets.
 func CompactedRecords(result *copyscan.Result) (found finding.Set) {
 	if result.Compacted > 0 && result.Err == nil {
-		found.AddPartition(finding.Warns.On(status.CompactionAssumed), result.Source(), human.Plural(result.Compacted, "record"))
+		found.AddPartition(finding.Of(status.CompactionAssumed), result.Source(), human.Plural(result.Compacted, "record"))
 	}
 	return found
 }
 
-// UnlistedRecords reports the unique records that have appeared since the listing. They cannot be accepted, because the
-// operator has decided without them.
+// UnlistedRecords reports the unique records that have appeared since the listing. The operator has decided without
+// them.
 func UnlistedRecords(ranges []copyscan.UniqueRange, allowed Discarded) (found finding.Set) {
 	for _, r := range ranges {
 		if !allowed.covers(&r) {
-			found.AddPartition(deletionOf(&r), r.Source(), r.Describe()+", neither exported nor accepted")
+			reason := deletionOf(&r).In(status.CaseUnlisted)
+			found.AddPartition(reason, r.Source(), r.Describe()+", neither exported nor accepted")
 		}
 	}
 	return found
 }
 
-func deletionOf(r *copyscan.UniqueRange) finding.Rule {
-	rule := finding.Fails.On(r.Code)
-	if !r.OnTarget {
-		rule.Case = status.CaseDeleted
+func deletionOf(r *copyscan.UniqueRange) finding.Reason {
+	if r.OnTarget {
+		return finding.Of(r.Code)
 	}
-	return rule
+	return finding.Reason{Code: r.Code, Case: status.CaseDeleted, Remedy: status.CaseDeleted}
 }

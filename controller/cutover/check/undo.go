@@ -19,12 +19,11 @@ import (
 func Resumable(measured *gaps.Measurement, writers map[string]route.ID) (found finding.Set) {
 	for _, name := range measured.Names() {
 		if id := writers[measured.Topics[name].Target]; id.Direction == route.Reverse { // no client would read the copies
-			found.AddTopic(finding.Fails.On(status.StandbyOfOtherRoute).AboutRoute(id), name, "")
+			found.AddTopic(finding.Of(status.StandbyOfOtherRoute).AboutRoute(id), name, "")
 		}
-		switch recreated := finding.Fails.On(status.TopicRecreated); {
+		switch recreated := finding.Of(status.TopicRecreated); {
 		case deletedOnSource(measured, name): // the applications may also have deleted it because they have moved
-			recreated.Case = status.CaseSourceMissing
-			found.AddTopic(recreated.UnlessAccepted(), name, "deleted on {source}")
+			found.AddTopic(recreated.In(status.CaseSourceMissing), name, "deleted on {source}")
 		case measured.Promoted[name] == nil || measured.SourceRecreated(name):
 			found.AddTopic(recreated, name, "on {source}")
 		}
@@ -36,7 +35,7 @@ func Resumable(measured *gaps.Measurement, writers map[string]route.ID) (found f
 		}
 		seed := at.UndoSeed(measured.Target.Of(measured.TargetOf(p)).End)
 		if shifts := seedShifts(&seed, measured.Source.Of(p).Start); shifts != "" {
-			found.AddPartition(finding.Warns.On(status.OffsetsDiffer), p, shifts)
+			found.AddPartition(finding.Of(status.OffsetsDiffer), p, shifts)
 		}
 	}
 	return found
@@ -79,7 +78,7 @@ func Unwritten(measured *gaps.Measurement, written map[route.Partition]route.Off
 		for _, to := range measured.Target.Partitions(measured.Topics[name].Target) {
 			if first, isWritten := written[to]; isWritten && !deletedOnSource(measured, name) {
 				p := route.Partition{Topic: name, Partition: to.Partition}
-				found.AddPartition(finding.Fails.On(status.TargetWritten), p, fmt.Sprintf("from offset %d", first))
+				found.AddPartition(finding.Of(status.TargetWritten), p, fmt.Sprintf("from offset %d", first))
 			}
 		}
 	}
@@ -111,11 +110,11 @@ func DecideUndo(
 	return decisions
 }
 
-// CreatedOnTarget blocks an undo for each of the topics that were created on the target, unless it is empty.
+// CreatedOnTarget lists the topics that were created on the target, unless they are empty.
 func CreatedOnTarget(created map[string]observe.Topic, target *logscan.Snapshot) (found finding.Set) {
 	for _, name := range slices.Sorted(maps.Keys(created)) {
 		if !target.Empty(created[name].Target) {
-			found.AddTopic(finding.Fails.On(status.TopicCreatedOnTarget).UnlessAccepted(), name, "")
+			found.AddTopic(finding.Of(status.TopicCreatedOnTarget), name, "")
 		}
 	}
 	return found

@@ -42,7 +42,7 @@ func move(asked query, inbound, outbound side) (Decision, error) {
 	others := leaving.topics.owned().without(own)
 	// A rebuild stops its topic in the inbound direction, which would then move the other topics without it.
 	rebuilding := leaving.topics.where(func(t placed) bool { return t.Rebuilding }).without(coming.topics)
-	if found := obstacles(asked, slices.Concat(others, rebuilding), len(own) > 0); found.Blocks(asked.req.Accept) {
+	if found := obstacles(asked, slices.Concat(others, rebuilding), len(own) > 0); found.Blocks(asked.req.Policy()) {
 		return asked.refuse(outbound, found), nil
 	}
 
@@ -81,10 +81,10 @@ func nothingToMove(asked query, inbound, outbound side, arrived, unplaced topicL
 
 	var found finding.Set
 	for _, name := range unplaced.names() {
-		found.AddTopic(finding.Warns.On(status.TopicsOmitted), name, unplacedReason)
+		found.AddTopic(finding.Of(status.TopicsOmitted), name, unplacedReason)
 	}
 	if reason := inbound.known().DiscoveryError; reason != "" {
-		found.Add(finding.Warns.On(status.TopicsOmitted), "{source} may have new topics: "+reason)
+		found.Add(finding.Of(status.TopicsOmitted), "{source} may have new topics: "+reason)
 	}
 
 	decision := asked.unchanged(inbound, outbound, arrived)
@@ -98,16 +98,16 @@ func nothingToMove(asked query, inbound, outbound side, arrived, unplaced topicL
 // obstacles returns why topics of the outbound direction are not on the destination, or will not stay there. The
 // operator can leave promoted topics behind only if the request has other topics.
 func obstacles(asked query, topics topicList, hasOthers bool) (found finding.Set) {
-	notMirroredBack := asked.rule(status.NotMirroredBack)
-	notMirroredBack.Acceptable = hasOthers
+	notMirroredBack := asked.reason(status.NotMirroredBack)
+	if !hasOthers {
+		notMirroredBack.Case = status.CaseNothingElse
+	}
 	for i := range topics {
 		switch topic := &topics[i]; {
 		case topic.Running.ID != "":
-			found.AddTopic(asked.rule(status.CutoverInProgress), topic.Topic, topic.Running.ID)
+			found.AddTopic(asked.reason(status.CutoverInProgress), topic.Topic, topic.Running.ID)
 		case topic.Rebuilding:
-			unfinished := asked.rule(status.NotMirroredBack)
-			unfinished.Case = status.CaseRebuilding
-			found.AddTopic(unfinished, topic.Topic, "its rebuild has ended early")
+			found.AddTopic(notMirroredBack.In(status.CaseRebuilding), topic.Topic, "its rebuild has ended early")
 		case topic.Stage != cutover.StageMirrored:
 			found.AddTopic(notMirroredBack, topic.Topic, "")
 		}
@@ -118,10 +118,10 @@ func obstacles(asked query, topics topicList, hasOthers bool) (found finding.Set
 func notMirrored(asked query, topics topicList) finding.Set {
 	var found finding.Set
 	if len(topics) == 0 {
-		found.Add(asked.rule(status.NothingMirrored), "")
+		found.Add(asked.reason(status.NothingMirrored), "")
 	}
 	for _, name := range topics.names() {
-		found.AddTopic(asked.rule(status.ActiveClusterUnknown), name, unplacedReason)
+		found.AddTopic(asked.reason(status.ActiveClusterUnknown), name, unplacedReason)
 	}
 	return found
 }
@@ -137,7 +137,7 @@ func withoutOutbound(asked query, inbound, outbound side, cause error) (Decision
 	if len(asked.patterns) > 0 {
 		detail = "no topic that matches " + strings.Join(asked.req.Topics, ",") + " is mirrored to {source}"
 	}
-	found.Add(asked.rule(status.ActiveClusterUnknown), detail+"; "+cause.Error())
+	found.Add(asked.reason(status.ActiveClusterUnknown), detail+"; "+cause.Error())
 	return asked.refuse(outbound, found), nil
 }
 
@@ -147,7 +147,7 @@ func withoutInbound(asked query, outbound side, topics topicList) (Decision, err
 		return Decision{}, fmt.Errorf("the direction from %s to %s has not been read from its state yet",
 			outbound.target, outbound.source)
 	}
-	return asked.refuse(outbound, topics.findings(asked.rule(status.OppositeStateMissing))), nil
+	return asked.refuse(outbound, topics.findings(asked.reason(status.OppositeStateMissing))), nil
 }
 
 // moveByDefault decides about a promote or a failover without a destination. The destination is the configured target,
@@ -175,11 +175,11 @@ func moveByDefault(asked query, forward, reverse side) (Decision, error) {
 	mirroredBack = mirroredBack.without(onSource)
 
 	if len(moved)+len(mirroredBack) > 0 {
-		rule := asked.rule(status.DestinationRequired)
-		rule.Case = destinationCase(onSource, moved.owned(), mirroredBack)
-		rule.ToSource = asked.command(forward.source)
-		rule.ToTarget = asked.command(forward.target)
-		return asked.refuse(forward, slices.Concat(moved, mirroredBack).findings(rule)), nil
+		reason := asked.reason(status.DestinationRequired)
+		reason.Case = destinationCase(onSource, moved.owned(), mirroredBack)
+		reason.ToSource = asked.command(forward.source)
+		reason.ToTarget = asked.command(forward.target)
+		return asked.refuse(forward, slices.Concat(moved, mirroredBack).findings(reason)), nil
 	}
 	if forwardErr != nil {
 		return Decision{}, forwardErr

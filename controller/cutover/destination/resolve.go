@@ -165,11 +165,16 @@ func (q query) refuse(in side, found finding.Set) Decision {
 }
 
 func (q query) texts(in side) finding.Context {
-	return finding.Context{Source: in.source, Target: in.target, Command: q.req.CommandFor(q.route.Name, q.req.Topics)}
+	return finding.Context{
+		Policy:  q.req.Policy(),
+		Source:  in.source,
+		Target:  in.target,
+		Command: q.req.CommandFor(q.route.Name, q.req.Topics),
+	}
 }
 
-func (q query) rule(code status.Code) finding.Rule {
-	return finding.Refuses.On(code).AboutRoute(route.ID{Name: q.route.Name})
+func (q query) reason(code status.Code) finding.Reason {
+	return finding.Of(code).AboutRoute(route.ID{Name: q.route.Name})
 }
 
 // repeats reports whether a plan has the procedure of the request.

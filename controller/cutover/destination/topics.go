@@ -52,9 +52,9 @@ func (l topicList) names() []string {
 	return slices.Compact(names)
 }
 
-func (l topicList) findings(rule finding.Rule) (found finding.Set) {
+func (l topicList) findings(reason finding.Reason) (found finding.Set) {
 	for _, name := range l.names() {
-		found.AddTopic(rule, name, "")
+		found.AddTopic(reason, name, "")
 	}
 	return found
 }

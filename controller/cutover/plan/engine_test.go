@@ -63,11 +63,15 @@ func (scripted[R]) Close()                                                {}
 
 func (s scripted[R]) Try(_ context.Context, attempt *Attempt[visits[R]]) Result {
 	attempt.Plan.Data.Log += attempt.Step.Name + " "
-	return Result{Findings: s[attempt.Step.Name]}
+	return Result{Findings: s[attempt.Step.Name], Context: finding.Context{Policy: finding.Policy{Procedure: status.InPromote}}}
 }
 
 func ofOrders(effect finding.Effect) (found finding.Set) {
-	found.AddTopic(effect.On(status.Lagging), "orders", "")
+	inPromote := map[finding.Effect]status.Code{
+		finding.Warns: status.ConfigDiffers, finding.Delays: status.PartitionPadding, finding.Waits: status.Lagging,
+		finding.Fails: status.LogTruncated,
+	}
+	found.AddTopic(finding.Of(inPromote[effect]), "orders", "")
 	return found
 }
 

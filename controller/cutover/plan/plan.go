@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -34,8 +33,8 @@ type Step struct {
 }
 
 // Blocked reports whether findings keep all topics at the step.
-func (s *Step) Blocked(found finding.Set, accepted status.Accepted) bool {
-	return found.Blocks(accepted) || s.Together && len(found.Delayed(accepted)) > 0
+func (s *Step) Blocked(found finding.Set, policy finding.Policy) bool {
+	return found.Blocks(policy) || s.Together && len(found.Delayed(policy)) > 0
 }
 
 // Progress is the position of a topic in a plan.

@@ -162,9 +162,9 @@ func (r *runner[D]) attempt(ctx context.Context, old *Plan[D], step string) (nex
 	if detail == "" && result.Err != nil {
 		detail = result.Err.Error()
 	}
-	if result.Err == nil && !attempt.Step.Blocked(found, result.Context.Accepted) {
+	if result.Err == nil && !attempt.Step.Blocked(found, result.Context.Policy) {
 		next = attempt.Plan
-		moved = next.advance(step, found.Delayed(result.Context.Accepted))
+		moved = next.advance(step, found.Delayed(result.Context.Policy))
 		next.addWarnings(found.List(result.Context, finding.Warns, finding.Warns))
 	}
 	if !moved {

@@ -248,12 +248,12 @@ func (c *Comparer) Comparison(assigned []string, refusals finding.Set) (result s
 		}
 	}
 
-	texts := finding.Context{Source: c.deps.Route.Source, Target: c.deps.Route.Target}
+	texts := finding.Context{Policy: c.policy(), Source: c.deps.Route.Source, Target: c.deps.Route.Target}
 	differences := slices.Clip(assessed.differences)
 	ofFailover := c.blockers(observed, assessed.ofFailover)
 	for _, item := range ofFailover {
 		stopsClients := item.Code == status.TopicNotMoved || item.Code == status.ProtocolUnsupported
-		if stopsClients && item.Effect == finding.Warns {
+		if stopsClients && texts.EffectOf(&item) == finding.Warns {
 			differences = append(differences, item)
 		}
 	}
@@ -261,11 +261,16 @@ func (c *Comparer) Comparison(assigned []string, refusals finding.Set) (result s
 	c.since.Stamp(time.Now(), result.Differences.Conditions)
 
 	texts.Procedures = []status.Procedure{status.InFailover}
-	blockers := slices.Concat(refusals, ofFailover).Ignoring(c.deps.Ignored())
+	blockers := slices.Concat(refusals, ofFailover)
 	for _, blocker := range blockers.List(texts, finding.Delays, finding.Fails) {
 		result.Blockers.Conditions = append(result.Blockers.Conditions, blocker.Condition)
 	}
 	return result
+}
+
+// policy is that of the dry run of a failover that accepts no risk.
+func (c *Comparer) policy() finding.Policy {
+	return finding.Policy{Procedure: status.InFailover, Ignored: c.deps.Ignored()}
 }
 
 // assess applies the rules to the latest observation, unless their inputs are those of the previous call.
@@ -276,12 +281,12 @@ func (c *Comparer) assess(known *evidence) *assessment {
 	}
 
 	// gaps.Watcher reports the gaps, because promoted topics have them too.
-	differences := check.Equivalent(observed).Except(check.Gaps(observed, finding.Warns))
+	differences := check.Differences(observed)
 	next := &assessment{
 		known:       known,
 		observed:    observed,
-		differences: append(differences, known.earlier(observed).Except(differences)...),
-		ofFailover:  check.FailoverOfLogs(observed, nil, false),
+		differences: append(differences, except(known.earlier(observed), differences)...),
+		ofFailover:  check.FailoverOfLogs(observed, c.policy(), false),
 	}
 	c.assessed.Store(next)
 	return next
@@ -289,17 +294,18 @@ func (c *Comparer) assess(known *evidence) *assessment {
 
 func (c *Comparer) blockers(observed *observe.Observation, ofLogs finding.Set) (found finding.Set) {
 	if len(observed.Topics) == 0 {
-		found.Add(finding.Refuses.On(status.NothingMirrored), "")
+		found.Add(finding.Of(status.NothingMirrored), "")
 		return found
 	}
-	found = check.WithFailoverOfGroups(ofLogs, observed, nil)
+	found = check.WithFailoverOfGroups(ofLogs, observed, c.policy())
 	if check.Unreachable(found) {
 		return found
 	}
 	if observed.Groups != nil && observed.Groups.Tolerated {
-		found = slices.DeleteFunc(found, func(item finding.Item) bool {
-			return item.Scope == status.ScopeGroup && item.Effect == finding.Waits
+		found = slices.DeleteFunc(found, func(item finding.Fact) bool {
+			return item.Scope == status.ScopeGroup && item.Case == status.CaseTemporary
 		})
 	}
-	return append(found, c.deps.Inspector.CheckFailover(observed.Without(found.Delayed(nil)), observed.Selects)...)
+	undelayed := observed.Without(found.Delayed(c.policy()))
+	return append(found, c.deps.Inspector.CheckFailover(undelayed, observed.Selects, c.policy())...)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // evidence is what the observations of one term have shown. It is never changed.
@@ -41,12 +42,12 @@ func (e *evidence) with(observed *observe.Observation, mirrored map[string]obser
 		_, isMirrored := mirrored[name]
 		return unread[name] || isMirrored && !observed.Selects(name)
 	}
-	next.differences = slices.DeleteFunc(slices.Clone(e.differences), func(item finding.Item) bool {
+	next.differences = slices.DeleteFunc(slices.Clone(e.differences), func(item finding.Fact) bool {
 		return !slices.ContainsFunc(item.Topics, notCompared)
 	})
 	if observed.Source.Err == nil {
-		found := check.Equivalent(observed).Except(check.Equivalent(observed.WithoutSource()))
-		next.differences = slices.Concat(found, next.differences.Except(found))
+		found := except(check.Differences(observed), check.Differences(observed.WithoutSource()))
+		next.differences = slices.Concat(found, except(next.differences, found))
 	}
 	return &next
 }
@@ -57,7 +58,20 @@ func (e *evidence) earlier(observed *observe.Observation) finding.Set {
 		return nil
 	}
 	unread := observed.Unread()
-	return slices.DeleteFunc(slices.Clone(e.differences), func(item finding.Item) bool {
+	return slices.DeleteFunc(slices.Clone(e.differences), func(item finding.Fact) bool {
 		return !slices.ContainsFunc(item.Topics, func(name string) bool { return unread[name] })
 	})
+}
+
+// except returns the facts whose code and subject no other fact has.
+func except(facts, others finding.Set) finding.Set {
+	type key struct {
+		code    status.Code
+		subject string
+	}
+	known := make(map[key]bool, len(others))
+	for i := range others {
+		known[key{others[i].Code, others[i].Subject}] = true
+	}
+	return slices.DeleteFunc(slices.Clone(facts), func(fact finding.Fact) bool { return known[key{fact.Code, fact.Subject}] })
 }

@@ -51,10 +51,17 @@ func (p *checker) compareClusters(ctx context.Context, source, target *clusterIn
 		topics = append(topics, metasync.Topic{Source: pair.Source, Target: pair.Target, Partitions: pair.source.partitions})
 	}
 
-	// Without checkpoints, only whole topics can be compared, so the observation has no partitions.
-	observed.Source = source.snapshot(ctx, observed.Names())
-	observed.Target = target.snapshot(ctx, observe.TargetsOf(observed.Topics))
-	p.limits = rules.Equivalent(observed).Conditions(finding.Context{Source: p.file.Source.Name, Target: p.file.Target.Name})
+	observed.Source = logscan.Describe(ctx, source.Control, observed.Names(), requestTimeout)
+	observed.Target = logscan.Describe(ctx, target.Control, observe.TargetsOf(observed.Topics), requestTimeout)
+	for _, name := range observed.Names() {
+		if observed.Target.Topics[observed.Topics[name].Target].Err == nil { // other checks report a missing topic or ACL
+			observed.Partitions = append(observed.Partitions, observed.Source.Partitions(name)...)
+		}
+	}
+
+	// The rules that compare a checkpoint, a gap or keys find nothing, because the observation has no stored state.
+	found := append(rules.Leaders(observed), rules.Equivalent(observed)...)
+	p.limits = found.Conditions(finding.Context{Source: p.file.Source.Name, Target: p.file.Target.Name})
 	if err := cmp.Or(observed.Source.Err, observed.Target.Err); err != nil {
 		p.limits = append(p.limits, status.ClustersNotCompared.OfRoute(err.Error()))
 	}
@@ -69,15 +76,6 @@ func (p *checker) compareClusters(ctx context.Context, source, target *clusterIn
 		items = []status.Condition{status.InventoryIncomplete.OfRoute(err.Error())}
 	}
 	p.limits = append(p.limits, slices.DeleteFunc(items, p.syncMayCover)...)
-}
-
-// snapshot returns the metadata of topics, without their offsets.
-func (s *clusterInfo) snapshot(ctx context.Context, topics []string) *logscan.Snapshot {
-	metadata, err := s.Control.Metadata(ctx, topics...)
-	if err != nil {
-		return &logscan.Snapshot{Err: err}
-	}
-	return &logscan.Snapshot{ClusterID: metadata.ClusterID, Topics: metadata.Topics}
 }
 
 // syncMayCover reports whether a sync or a cutover may resolve an item. That depends on the route's state.
