@@ -117,7 +117,7 @@ func TestCheckFailsOnlyForSchemaConditionsThatAreNotReady(t *testing.T) {
 			require.Equal(t, before, r.targetRegistry.Versions())
 
 			if row.code.Entry().Ignorable {
-				r.route.Readiness.Ignore = []string{string(row.code)}
+				r.route.Readiness.Ignore = []string{string(row.code.Type())}
 				require.NotContains(t, schemaFindings(r.check(t, r.route)), string(row.code))
 			}
 		})
