@@ -63,7 +63,7 @@ func problemsOf(conditions []status.Condition) (all []problem) {
 			label = labelError
 		case condition.Severity == status.Warning:
 			label = labelWarning
-		case condition.Code == status.FailoverBlocked:
+		case condition.Failover == status.NotReady:
 			label = labelWarning
 		case condition.Failover != "":
 			label = labelLimit
