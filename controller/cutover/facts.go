@@ -3,6 +3,7 @@ package cutover
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
@@ -88,6 +89,20 @@ func laterWave(promoted map[string]*topicstate.Promotion) (topics []string) {
 	}
 	slices.Sort(topics)
 	return topics
+}
+
+// returning implements Manager.Returning.
+func (d directions) returning(after time.Time) map[string]time.Time {
+	if d.opposite == nil {
+		return nil
+	}
+	points := map[string]time.Time{}
+	for _, record := range d.opposite.Promoted {
+		if returned := d.own.Returned[record.Target]; returned != nil && returned.At.After(after) {
+			points[record.Target] = record.RecoveryPoint
+		}
+	}
+	return points
 }
 
 // gapConditions returns the conditions of the known gaps. The gaps of a topic that has left the direction stay stored, so

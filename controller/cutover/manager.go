@@ -302,6 +302,15 @@ func (m *Manager) Facts(assigned []string) (promoted []status.Expected, conditio
 	return facts(current, assigned)
 }
 
+// Returning returns status.Facts.Returning: the topics that a failback has given to this direction after a time. It does no I/O.
+func (m *Manager) Returning(after time.Time) map[string]time.Time {
+	current := m.loaded()
+	if current == nil {
+		return nil
+	}
+	return current.pair.directions().returning(after)
+}
+
 // Comparison returns what the rules of a failover find in the latest observation. assigned lists the topics of the
 // assignment. It does no I/O.
 func (m *Manager) Comparison(assigned []string) status.Comparison {

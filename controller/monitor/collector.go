@@ -65,6 +65,7 @@ type Deps struct {
 	// Each of the remaining fields is nil if the route does not have that component.
 	Source, Target *clients.Set
 	Store          controller.Checkpoints
+	Documents      offsets.DocumentStore
 	Backend        Backend
 	Cutovers       *cutover.Manager
 	Groups         *groupsync.Syncer
@@ -80,6 +81,7 @@ type Collector struct {
 	created     time.Time
 	since       status.Tracker
 	draining    atomic.Bool
+	point       pointKeeper
 	lastVerdict atomic.Pointer[completeVerdict]
 
 	evaluations atomic.Uint64 // the number of evaluations that have begun
@@ -104,6 +106,9 @@ func (c *Collector) Run(ctx context.Context) {
 	running.Go(func() { c.deps.Workers.Run(ctx, c.deps.Leader.leads) })
 	running.Go(func() { c.deps.Leader.run(ctx) })
 	running.Go(func() { c.deps.Progress.run(ctx) })
+	if c.deps.Documents != nil {
+		running.Go(func() { c.keepPoint(ctx) })
+	}
 	running.Wait()
 }
 
@@ -144,7 +149,8 @@ func (c *Collector) evaluate() *status.Status {
 		Source:            reachability(c.deps.Source, now),
 		Target:            reachability(c.deps.Target, now),
 	}
-	if term, err := c.deps.Term(); err == nil {
+	term, err := c.deps.Term()
+	if err == nil {
 		c.addLeaderFacts(&facts, term, known, now)
 	} else {
 		c.addOwnFacts(&facts, known, now)
@@ -154,6 +160,7 @@ func (c *Collector) evaluate() *status.Status {
 
 	s := status.Evaluate(&facts, now)
 	if !s.Route.Partial {
+		c.point.record(term, s.Route.RecoveryPoint)
 		c.Remember(s.Route, now)
 		c.deps.Cutovers.HandleVerdict(&s.Route)
 	}
@@ -266,6 +273,7 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 	listing := term.Selection.Listing()
 	facts.Listed = listing.Listed
 	state := term.State()
+	facts.ProvenEarlier = c.point.follow(term, state, listing.Listed)
 	if c.deps.Schemas != nil {
 		facts.Schemas = new(c.deps.Schemas.Observation(state.TopicNames()))
 	}
@@ -290,6 +298,9 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 		p.CompleteUntil = status.Latest(p.CompleteUntil, listing.CreatedAfter[p.Source])
 	}
 	c.addCutovers(facts, state.TopicNames())
+	if row, loaded := c.point.current(term); loaded && c.deps.Cutovers != nil {
+		facts.Returning = c.deps.Cutovers.Returning(row.Latest)
+	}
 }
 
 // addAssigned adds the partitions of the assignment.

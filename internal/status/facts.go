@@ -54,6 +54,9 @@ type Facts struct {
 	// ProvenEarlier is a recovery point of the whole route that a leader has proven earlier, and that still applies. It is
 	// zero if there is none.
 	ProvenEarlier time.Time
+	// Returning has the topics that have not caught up since their failback, each with the recovery point of the cutover
+	// before it. See Status.ProtectedUntil.
+	Returning map[string]time.Time
 	// Reports has the latest report of each live worker, by ID. A worker that has never responded has an empty report.
 	Reports map[string]*Report
 }

@@ -42,15 +42,18 @@ type proofs struct {
 	// it also advances while a partition is idle.
 	completeUntil []time.Time
 	listed        Listed
-	earlier       time.Time       // Facts.ProvenEarlier
-	void          map[string]bool // the topics for which no proof counts
+	earlier       time.Time            // Facts.ProvenEarlier
+	void          map[string]bool      // the topics for which no proof counts
+	returning     map[string]time.Time // see Facts
+	// hidesPromoted is true if the view is partial, and the route had promoted topics at the last complete verdict.
+	hidesPromoted bool
 }
 
 // voidsProofs reports whether a condition shows that the target may lack records that it has acknowledged, or that the
 // offsets of a partition refer to another log.
 func voidsProofs(code Code) bool {
 	return code == TargetDeletedRecords || code == TargetLostRecords || code == TargetMayLackRecords ||
-		code == TopicRecreated || code == LogTruncated
+		code == TopicRecreated || code == LogTruncated || code == RebuildIncomplete || code == RebuildInterrupted
 }
 
 // lacksTopics reports whether a condition shows a topic that should have a copy, and that may not be assigned.
@@ -69,14 +72,19 @@ func (p *Partition) OffsetsInDoubt() bool {
 func (s *Status) setRecoveryPoint(facts *Facts, conditions []Condition) {
 	s.listed = facts.Listed
 	s.earlier = facts.ProvenEarlier
+	s.returning = facts.Returning
+	s.hidesPromoted = facts.Last != nil && facts.Last.Partitions[StatePromoted] > 0
 	s.void = map[string]bool{}
 	for i := range conditions {
-		if c := &conditions[i]; voidsProofs(c.Code) {
+		c := &conditions[i]
+		if voidsProofs(c.Code) {
 			for _, topic := range c.SourceTopics() {
 				s.void[topic] = true
 			}
-		} else if lacksTopics(c.Code) {
+		}
+		if lacksTopics(c.Code) {
 			s.listed.Topics = time.Time{}
+			s.earlier = time.Time{}
 		}
 	}
 
@@ -121,6 +129,38 @@ func (s *Status) RecoveryPointOf(topic string) time.Time {
 		point = Earliest(point, s.completeUntil[i])
 	}
 	return RoundDown(Latest(point, s.earlier))
+}
+
+// ProtectedUntil returns a time before which every record has a second copy. Unlike Route.RecoveryPoint, it also covers the
+// promoted topics, from their cutover until their failback has caught up. needed is false if no topic should have a copy.
+func (s *Status) ProtectedUntil() (until time.Time, needed bool) {
+	if s.hidesPromoted {
+		return time.Time{}, true
+	}
+	include := func(point time.Time) {
+		if !needed || point.Before(until) {
+			until = point
+		}
+		needed = true
+	}
+
+	// While a failback catches up, the route has no recovery point, but its other topics may have one.
+	catchingUp := s.Route.RecoveryPoint.IsZero() && len(s.returning) > 0
+	for i, p := range s.Partitions {
+		switch {
+		case p.Partition > 0 || Has(p.Conditions, Retired) || Has(p.Conditions, SourceTopicDeleted):
+		case p.Promoted():
+			include(s.completeUntil[i])
+		case catchingUp:
+			include(Latest(s.RecoveryPointOf(p.Topic), s.returning[p.Topic]))
+		default:
+			include(s.Route.RecoveryPoint)
+		}
+	}
+	if !catchingUp && !s.Route.Promoted && (s.Route.Partial || s.listed.Topics.IsZero()) { // there may be further topics
+		include(s.Route.RecoveryPoint)
+	}
+	return until, needed
 }
 
 // VoidsProofs reports whether a topic has a problem because of which its offsets prove no recovery point.

@@ -297,6 +297,7 @@ func (c *Controller) newMonitor() *monitor.Collector {
 		Source:            c.deps.Source,
 		Target:            c.deps.Target,
 		Store:             c.deps.Store,
+		Documents:         c.deps.Store,
 		Backend:           c.deps.Backend,
 		Cutovers:          c.cutovers,
 		Groups:            c.groups,
