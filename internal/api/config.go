@@ -22,6 +22,7 @@ type Config struct {
 	CertFile, KeyFile string // PEM files, reloaded when they change; if empty, TLS is disabled
 	ReadOnly          bool   // reject all writes
 	Pprof             bool   // serve profiles to requests that have the operator role
+	PartitionMetrics  bool   // export all gauges of the lag and the recovery point for each partition
 	ProtectReads      bool   // require a token for reads too
 
 	// TokenFile holds the operator token that the processes send to each other. It may be the file of one of Tokens, and

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/prometheus/client_golang/prometheus"
@@ -37,12 +38,13 @@ func metricOperations() []operation {
 
 // exporter serves the metrics of the process and of its routes.
 type exporter struct {
-	process prometheus.Gatherer
-	routes  routeReader
+	process  prometheus.Gatherer
+	routes   routeReader
+	detailed bool // see Config.PartitionMetrics
 }
 
 func newExporter(ex *exchange) exporter {
-	return exporter{process: ex.server.deps.Registry, routes: ex.server.routes}
+	return exporter{process: ex.server.deps.Registry, routes: ex.server.routes, detailed: ex.server.cfg.PartitionMetrics}
 }
 
 // scrape always responds in the text format, because the gauges of the partitions bypass the client library.
@@ -70,7 +72,7 @@ func (h exporter) scrape(w http.ResponseWriter, r *http.Request, _ none) error {
 	var routes []partitionValues
 	for i := range list.Routes {
 		info := &list.Routes[i]
-		routes = append(routes, partitionValuesOf(info, servers[info.ID()]))
+		routes = append(routes, partitionValuesOf(info, servers[info.ID()], h.detailed))
 	}
 
 	w.Header().Set("Content-Type", string(expfmt.NewFormat(expfmt.TypeTextPlain)))
@@ -224,11 +226,36 @@ func (c statusCollector) Collect(out chan<- prometheus.Metric) {
 		// A worker sees only a part of the route. If it exported a verdict, a route without controllers would look healthy.
 		if routes[i].Status.Role != "worker" {
 			g.verdict(r)
-			if parts := routes[i].Status.partitions; parts != nil {
-				g.partitions(r, parts)
+			if own := routes[i].Status.own; own != nil {
+				g.halted(own.Partitions)
 			}
 		}
 	}
+
+	for name, until := range protectedUntil(routes) {
+		age := routeGauges{out, route.ID{Name: name}}.of("causeway_route_recovery_point_seconds",
+			"Time since the proven recovery point of all topics that should have a copy, in both directions. "+
+				"It grows from a cutover until the failback has caught up. Absent if it is unknown.")
+		age(max(0, time.Since(until).Round(time.Millisecond).Seconds()))
+	}
+}
+
+// protectedUntil combines status.Status.ProtectedUntil of both directions, by the name of the route. It omits a route for
+// which the time is unknown, for which another process has the verdict, or whose topics need no copy.
+func protectedUntil(routes []RouteInfo) map[string]time.Time {
+	earliest := map[string]time.Time{}
+	for i := range routes {
+		until, needed := time.Time{}, true
+		if current := &routes[i].Status; current.Role != "worker" && current.own != nil {
+			until, needed = current.own.ProtectedUntil()
+		}
+		name := routes[i].ID().Name
+		if other, found := earliest[name]; needed && (!found || until.Before(other)) {
+			earliest[name] = until
+		}
+	}
+	maps.DeleteFunc(earliest, func(_ string, until time.Time) bool { return until.IsZero() })
+	return earliest
 }
 
 // routeGauges exports the gauges of one route.
@@ -282,21 +309,13 @@ func (g routeGauges) verdict(r *status.Route) {
 	}
 }
 
-func (g routeGauges) partitions(verdict *status.Route, parts status.Partitions) {
-	unknown := 0
+func (g routeGauges) halted(parts status.Partitions) {
 	halted := map[string]float64{}
 	for _, p := range parts {
-		if !p.Promoted() && p.RecoveryPointSeconds < 0 { // a promoted partition has no recovery point
-			unknown++
-		}
 		if p.State == status.StateHalted {
 			halted[p.Topic]++
 		}
 	}
-	if verdict.Partial && verdict.RecoveryPointSeconds < 0 && !verdict.Promoted { // for the partitions of other processes
-		unknown = max(unknown, 1)
-	}
-	g.of("causeway_recovery_point_unknown_partitions", "Partitions whose recovery point is unknown.")(float64(unknown))
 	ofTopic := g.of("causeway_halted_partitions", "Halted partitions of a topic. Absent unless there are any.", "topic")
 	for topic, n := range halted {
 		ofTopic(n, topic)

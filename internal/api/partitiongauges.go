@@ -1,16 +1,19 @@
 package api
 
-// This file writes the gauges that have a series for each partition, in the text format of Prometheus. The client library
+// This file writes the gauges that can have a series for each partition, in the text format of Prometheus. The client library
 // builds, checks and sorts all series in memory first. For 50,000 partitions, that takes seconds and more memory than the
 // rest of the process.
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -18,20 +21,19 @@ import (
 
 // partitionValues holds what this process knows about the partitions of one route.
 type partitionValues struct {
-	route     route.ID
-	reported  status.Partitions // by the worker of this process
-	verdict   *status.Route     // nil unless this process has evaluated the partitions of the route
-	evaluated status.Partitions // the partitions of verdict
-	measured  map[route.Partition]int64
+	route    route.ID
+	detailed bool              // see Config.PartitionMetrics
+	reported status.Partitions // by the worker of this process
+	verdict  *status.Status    // nil unless this process has evaluated the partitions of the route
+	measured map[route.Partition]int64
 }
 
 // partitionValuesOf reads the values of a route. server is nil if the route does not run.
-func partitionValuesOf(info *RouteInfo, server *RouteServer) partitionValues {
-	values := partitionValues{route: info.ID()}
+func partitionValuesOf(info *RouteInfo, server *RouteServer, detailed bool) partitionValues {
+	values := partitionValues{route: info.ID(), detailed: detailed}
 	// A worker sees only a part of the route. If it exported a verdict, a route without controllers would look healthy.
-	if info.Status.Role != "worker" && info.Status.partitions != nil {
-		values.verdict = &info.Status.Route
-		values.evaluated = info.Status.partitions
+	if info.Status.Role != "worker" && info.Status.own != nil {
+		values.verdict = info.Status.own
 	}
 	if server != nil && server.deps.Worker != nil {
 		values.reported = server.deps.Worker.Report().Partitions
@@ -42,8 +44,8 @@ func partitionValuesOf(info *RouteInfo, server *RouteServer) partitionValues {
 	return values
 }
 
-// partitionGauge is a gauge with the labels topic and partition. The function series passes each value to add. A partition
-// without a topic stands for all partitions of the other processes.
+// partitionGauge is a gauge with the labels topic and partition. The function series passes each value to add. A
+// partition with the number -1 stands for several partitions of a topic, and without a topic for several of the route.
 type partitionGauge struct {
 	name, help string
 	series     seriesFunc
@@ -59,13 +61,15 @@ func partitionGauges() []partitionGauge {
 	return []partitionGauge{
 		newPartitionGauge(
 			"causeway_controller_lag_records",
-			"Lag of each partition in offsets: the readable end offset of the source minus the committed offset.",
+			"The readable end offset of the source minus the committed offset. "+
+				"By default, one series has the sum of the partitions that are being copied.",
 			measuredLag,
 		),
 		newPartitionGauge(
 			"causeway_lag_bytes",
-			"The lag in bytes, estimated from the mean record size. Absent until a record is copied.",
-			ofReport(func(p *status.Partition) (float64, bool) { return float64(p.LagBytes), p.LagBytes >= 0 }),
+			"The lag in bytes, estimated from the mean record size. Absent until a record is copied. "+
+				"By default, the sum of the worker's partitions.",
+			ofRoute(sum, ofReport(func(p *status.Partition) (float64, bool) { return float64(p.LagBytes), p.LagBytes >= 0 })),
 		),
 		newPartitionGauge(
 			"causeway_lag_records",
@@ -74,21 +78,55 @@ func partitionGauges() []partitionGauge {
 		),
 		newPartitionGauge(
 			"causeway_lag_seconds",
-			"Time since this worker last saw the partition caught up with the source's end offset.",
-			ofReport(func(p *status.Partition) (float64, bool) { return p.LagSeconds, p.LagRecords >= 0 }),
+			"Time since this worker last saw the partition caught up with the source's end offset. "+
+				"By default, the maximum of the worker's partitions.",
+			ofRoute(math.Max, ofReport(func(p *status.Partition) (float64, bool) { return p.LagSeconds, p.LagRecords >= 0 })),
 		),
 		newPartitionGauge(
 			"causeway_recovery_point_seconds",
-			"Age of the oldest source record that is not yet on the target, or 0 if there is none. Absent if it is unknown.",
+			"Age of the oldest source record that is not yet on the target, or 0 if there is none. Absent if it is unknown. "+
+				"It grows after a failover. By default, the maximum of each topic.",
 			recoveryPoints,
 		),
 	}
 }
 
-func measuredLag(values *partitionValues, add func(route.Partition, float64)) {
-	for p, records := range values.measured {
-		add(p, float64(records))
+func sum(a, b float64) float64 { return a + b }
+
+// ofRoute combines the series of all partitions into one, unless the details are enabled.
+func ofRoute(combine func(a, b float64) float64, series seriesFunc) seriesFunc {
+	return func(values *partitionValues, add func(route.Partition, float64)) {
+		if values.detailed {
+			series(values, add)
+			return
+		}
+		total, found := 0.0, false
+		series(values, func(_ route.Partition, value float64) {
+			total = combine(total, value)
+			found = true
+		})
+		if found {
+			add(route.Partition{Partition: -1}, total)
+		}
 	}
+}
+
+// measuredLag keeps the series of a partition that is not being copied, because no worker may report its lag.
+func measuredLag(values *partitionValues, add func(route.Partition, float64)) {
+	copied := ofRoute(sum, func(values *partitionValues, addCopied func(route.Partition, float64)) {
+		var evaluated status.Partitions
+		if values.verdict != nil {
+			evaluated = values.verdict.Partitions
+		}
+		for p, records := range values.measured {
+			if found := evaluated.Find(p); found != nil && found.Copying {
+				addCopied(p, float64(records))
+			} else {
+				add(p, float64(records))
+			}
+		}
+	})
+	copied(values, add)
 }
 
 func ofReport(get func(*status.Partition) (value float64, known bool)) seriesFunc {
@@ -102,14 +140,43 @@ func ofReport(get func(*status.Partition) (value float64, known bool)) seriesFun
 }
 
 func recoveryPoints(values *partitionValues, add func(route.Partition, float64)) {
-	for _, p := range values.evaluated {
-		if !p.Promoted() && p.RecoveryPointSeconds >= 0 {
-			add(p.Source(), p.RecoveryPointSeconds)
+	verdict := values.verdict
+	if verdict == nil {
+		return
+	}
+	for rest := verdict.Partitions; len(rest) > 0; {
+		parts := rest.Of(rest[0].Topic)
+		rest = rest[len(parts):]
+
+		highest, known := 0.0, true
+		for _, p := range parts {
+			age := missingAge(verdict, p)
+			highest = max(highest, age)
+			known = known && age >= 0
+			if values.detailed && age >= 0 {
+				add(p.Source(), age)
+			}
+		}
+		if !values.detailed && known {
+			add(route.Partition{Topic: parts[0].Topic, Partition: -1}, highest)
 		}
 	}
-	if verdict := values.verdict; verdict != nil && verdict.Partial && verdict.RecoveryPointSeconds >= 0 {
-		add(route.Partition{}, verdict.RecoveryPointSeconds)
+	if verdict.Route.Partial && verdict.Route.RecoveryPointSeconds >= 0 { // for the partitions of the other processes
+		add(route.Partition{Partition: -1}, verdict.Route.RecoveryPointSeconds)
 	}
+}
+
+// missingAge returns the age of the oldest record of a partition that may have no copy, or -1.
+func missingAge(verdict *status.Status, p *status.Partition) float64 {
+	failover, failedOver := status.Find(p.Conditions, status.FailedOver)
+	if !failedOver {
+		return p.RecoveryPointSeconds
+	}
+	since := cmp.Or(verdict.RecoveryPointOf(p.Topic), failover.Since)
+	if since.IsZero() {
+		return -1
+	}
+	return time.Since(since).Round(time.Millisecond).Seconds()
 }
 
 // writePartitionGauges writes all gauges. The writer keeps its first error.
@@ -125,7 +192,7 @@ func writePartitionGauges(w *bufio.Writer, routes []partitionValues) {
 
 				line = append(line, gauge.name...)
 				line = append(line, before...)
-				if p.Topic != "" {
+				if p.Partition >= 0 {
 					line = strconv.AppendInt(line, int64(p.Partition), 10)
 				}
 				line = append(line, after...)

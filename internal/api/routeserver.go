@@ -105,18 +105,22 @@ func (s *RouteServer) Sample(ctx context.Context) {
 			return
 		case now := <-ticker.C:
 			current := s.view.status(ctx, true)
-			if current.partitions != nil && !current.Route.Partial {
+			var partitions status.Partitions
+			if current.own != nil {
+				partitions = current.own.Partitions
+			}
+			if current.own != nil && !current.Route.Partial {
 				totals := current
-				totals.partitions = nil
+				totals.own = nil
 				s.history.sampled.Store(&sampledStatus{totals, now})
 			}
 			if status.Has(current.Route.Conditions, status.PartialView) { // the sums of one process would look like a drop
 				current.Route.RecordsPerSecond = -1
 				current.Route.BytesPerSecond = -1
-				current.partitions = nil
+				partitions = nil
 			}
 			s.history.share(len(s.routes.Hosted()))
-			s.history.add(now, &current.Route, totalsOfTopics(current.partitions, nil))
+			s.history.add(now, &current.Route, totalsOfTopics(partitions, nil))
 		}
 	}
 }

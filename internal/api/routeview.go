@@ -55,7 +55,7 @@ func (v *routeView) status(ctx context.Context, forSample bool) Status {
 
 func (v *routeView) ownStatus() Status {
 	own := v.mirror.Status()
-	out := Status{Route: own.Route, partitions: own.Partitions}
+	out := Status{Route: own.Route, own: own}
 	out.Route.Name = v.identity.Route.ID().Name
 
 	admin, leads := v.forwarder.admin()

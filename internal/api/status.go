@@ -34,7 +34,7 @@ type Status struct {
 	Workers       int          `json:"workers"` // the number of live workers; -1 without a leader
 	UptimeSeconds float64      `json:"uptime_seconds"`
 
-	partitions status.Partitions // nil if another process has computed the status
+	own *status.Status // nil if another process has computed the status
 }
 
 // withIdentity sets the fields that describe the responding process.

@@ -129,6 +129,7 @@ func apiConfig(server config.Server) api.Config {
 	cfg.ProtectReads = server.Auth.ProtectReads
 	cfg.AllowedHosts = server.AllowedHosts
 	cfg.Pprof = server.Pprof
+	cfg.PartitionMetrics = server.PartitionMetrics
 	cfg.ListenHost, _, _ = net.SplitHostPort(server.Listen) // the address was validated
 	return cfg
 }

@@ -32,6 +32,9 @@ type Server struct {
 	ReadOnly bool `yaml:"read_only"`
 	// Serve [profiles](../guides/troubleshooting.md#profiles) at /debug/pprof/ to requests that have an operator token.
 	Pprof bool `yaml:"pprof"`
+	// Export a series for each partition in all [metrics](metrics.md) that have the label partition, and not only in
+	// causeway_lag_records.
+	PartitionMetrics bool `yaml:"partition_metrics"`
 	// Additional values that are accepted in the Host header: NAME, *.DOMAIN or *.
 	AllowedHosts []string `yaml:"allowed_hosts"`
 	// Maximum number of open connections, apart from those that are reserved for callers with a token.

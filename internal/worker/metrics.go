@@ -1,8 +1,6 @@
 package worker
 
 import (
-	"strconv"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -25,13 +23,12 @@ func newReportMetrics(routeName string, report func() *status.Report) *reportMet
 		atRisk: desc("causeway_partitions_at_risk",
 			"Partitions with an open_transaction or a config_conflict. Absent unless there are any.", "topic", "kind"),
 		heldBack: desc("causeway_held_back_records",
-			"Source records held back by open transactions, which the lag excludes. Absent unless there are any.", "topic",
-			"partition"),
+			"Source records held back by open transactions, which the lag excludes. Absent unless there are any.", "topic"),
 		aligned: desc("causeway_preserved_offsets_partitions",
 			"Partitions whose offsets are identical, different or unknown. Absent unless route.preserve_offsets is set.",
 			"topic", "offsets"),
 		fillers: desc("causeway_padding_remaining_offsets",
-			"Offsets to pad before the partition is copied. Absent unless there are any.", "topic", "partition"),
+			"Offsets to pad before the partition is copied. Absent unless there are any.", "topic"),
 	}
 }
 
@@ -49,6 +46,7 @@ func (m *reportMetrics) Collect(ch chan<- prometheus.Metric) {
 		topic, label string
 	}
 	values := map[series]int64{}
+	ofTopics := map[series]int64{} // without a second label
 	states := map[status.State]int{
 		status.StateStarting:  0,
 		status.StatePadding:   0,
@@ -72,10 +70,10 @@ func (m *reportMetrics) Collect(ch chan<- prometheus.Metric) {
 			values[series{m.aligned, partition.Topic, partition.Offsets}]++
 		}
 		if partition.HeldBackRecords > 0 {
-			values[series{m.heldBack, partition.Topic, strconv.Itoa(int(partition.Partition))}] = partition.HeldBackRecords
+			ofTopics[series{desc: m.heldBack, topic: partition.Topic}] += partition.HeldBackRecords
 		}
 		if partition.Padding != nil {
-			values[series{m.fillers, partition.Topic, strconv.Itoa(int(partition.Partition))}] = int64(partition.Padding.To - partition.Padding.Reached)
+			ofTopics[series{desc: m.fillers, topic: partition.Topic}] += int64(partition.Padding.To - partition.Padding.Reached)
 		}
 	}
 	for state, n := range states {
@@ -83,5 +81,8 @@ func (m *reportMetrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	for s, n := range values {
 		ch <- prometheus.MustNewConstMetric(s.desc, prometheus.GaugeValue, float64(n), s.topic, s.label)
+	}
+	for s, n := range ofTopics {
+		ch <- prometheus.MustNewConstMetric(s.desc, prometheus.GaugeValue, float64(n), s.topic)
 	}
 }

@@ -31,7 +31,7 @@ type metricSection struct {
 
 var metricSections = []metricSection{
 	{
-		title: "Status", prefixes: "route_(healthy|failover|paused|degraded)|conditions|recovery_point|halted",
+		title: "Status", prefixes: "route_(recovery|healthy|failover|paused|degraded)|conditions|recovery_point|halted",
 		intro: "These metrics agree with `causeway status`. Several processes export them, also without a leader, so aggregate them with\n" +
 			"`min` or `max` by route. A separate worker exports no verdict. In `causeway_conditions`, `condition` is one of\n" +
 			"the stable names of the [runbook](runbook.md), `code` is its reason, which can change, and `failover` is the best readiness\n" +

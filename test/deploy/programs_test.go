@@ -207,7 +207,7 @@ func TestUnitsOnZooKeeperMatchTheMetricsAndTheRunbook(t *testing.T) {
 	}
 	l.requireMirrored(t)
 	leader := apis["controller"]
-	leader.AwaitBody("/metrics", http.StatusOK, `causeway_controller_lag_records{partition="3"`, `causeway_controller_partitions{`)
+	leader.AwaitBody("/metrics", http.StatusOK, `causeway_controller_lag_records{`, `causeway_controller_partitions{`)
 	listed := metrics(t)
 	scrape(t, apis["worker-1"]).requireListed(t, listed)
 	found := scrape(t, leader)

@@ -74,7 +74,7 @@ func TestRecoveryPointWithAStateDirectory(t *testing.T) {
 	var reported api.Status
 	w.api().Read("/api/v1/status", &reported)
 	require.GreaterOrEqual(t, reported.Route.RecoveryPointSeconds, 3600.0)
-	require.Regexp(t, `causeway_recovery_point_seconds\{partition="0",.*\} [34]\d\d\d`, w.api().Body("/metrics"))
+	require.Regexp(t, `causeway_recovery_point_seconds\{partition="",.*\} [34]\d\d\d`, w.api().Body("/metrics"))
 	w.api().Await(http.MethodPost, "/api/v1/topics/"+w.topic+"/resume", "")
 	w.awaitCopied(4)
 

@@ -55,6 +55,9 @@ func (w *world) readForecast(kind string, s selection, accept []string) *forecas
 		read.route.conditions = withoutEnded(read.route.conditions, w.status().routes[s.route])
 	}
 	read.end = time.Now()
+	if promotes(kind) {
+		w.checkDryRunPoints(s, &read.dryRun)
+	}
 	return read
 }
 

@@ -293,7 +293,11 @@ func (w *world) causeway(args ...string) output {
 
 // get reads from the API, which takes far less CPU time than a command. It returns the HTTP status, or 0.
 func (w *world) get(result any, path, direction string) int {
-	client := http.Client{Timeout: 15 * time.Second, Transport: w.transportOf("operator")}
+	return w.getWithin(15*time.Second, result, path, direction)
+}
+
+func (w *world) getWithin(timeout time.Duration, result any, path, direction string) int {
+	client := http.Client{Timeout: timeout, Transport: w.transportOf("operator")}
 	response, err := client.Get(w.api() + "/api/v1/" + path + "?direction=" + direction + "&route=" + w.routeName)
 	if err != nil {
 		return 0
@@ -303,6 +307,26 @@ func (w *world) get(result any, path, direction string) int {
 		return 0
 	}
 	return response.StatusCode
+}
+
+// statusPoints reads the recovery points of a direction. It does not wait for a hanging leader, which would delay the steps.
+func (w *world) statusPoints(direction string) recoveryPoints {
+	const timeout = 20 * time.Millisecond
+	type totals struct {
+		Topic         string
+		RecoveryPoint time.Time `json:"recovery_point"`
+	}
+	var status struct{ Route totals }
+	var topics struct{ Items []totals }
+	if w.getWithin(timeout, &status, "status", direction) == http.StatusOK {
+		w.getWithin(timeout, &topics, "topics", direction)
+	}
+
+	claimed := recoveryPoints{ofAll: status.Route.RecoveryPoint, byTopic: map[string]time.Time{}}
+	for _, one := range topics.Items {
+		claimed.byTopic[modelName(one.Topic)] = one.RecoveryPoint
+	}
+	return claimed
 }
 
 // sourceName is the name by which the route of a topic knows it.
@@ -622,6 +646,8 @@ type groupReport struct {
 		Partition             int
 		SourceOffset          int64 `json:"source_offset"`
 		Skips                 int64 // negative if the number is unknown
+		Repeats               int64
+		RepeatsAtMost         int64 `json:"repeats_at_most"`
 	}
 }
 
@@ -647,6 +673,18 @@ type plan struct {
 		Missing      int64
 		InGaps       int64 `json:"in_gaps"`
 	}
+	Totals struct {
+		RecoveryPoint time.Time `json:"recovery_point"`
+	}
+	RecoveryPoints map[string]time.Time `json:"recovery_points"`
+}
+
+func (p *plan) recoveryPoints() recoveryPoints {
+	claimed := recoveryPoints{ofAll: p.Totals.RecoveryPoint, byTopic: map[string]time.Time{}}
+	for name, point := range p.RecoveryPoints {
+		claimed.byTopic[modelName(name)] = point
+	}
+	return claimed
 }
 
 func (p *plan) command() string {
@@ -870,10 +908,12 @@ type cutover struct {
 	decisions     decisions
 	sourceUnknown bool // the source could not be read, so it may also have other topics and partitions
 	exact         exactness
-	skipsNothing  map[string]map[partitionID]bool // by group
-	memberOutcome string                          // what the cutover means for the running group member
-	warnings      map[string][]string             // the messages, by code
-	subjects      map[string][]string             // of the warnings, by code
+	skipsNothing  map[string]map[partitionID]bool  // by group
+	repeatsAtMost map[string]map[partitionID]int64 // by group; only the limits of unknown amounts
+	points        recoveryPoints
+	memberOutcome string              // what the cutover means for the running group member
+	warnings      map[string][]string // the messages, by code
+	subjects      map[string][]string // of the warnings, by code
 
 	id        string // of the plan; it starts with the time
 	direction string // that has run the plan
@@ -908,7 +948,11 @@ func (c *cutover) warnsOfPartition(t *topic, partition int, codes ...string) boo
 func (c *cutover) addGroup(g groupReport) {
 	c.exact.add(g)
 	c.skipsNothing[g.Group] = map[partitionID]bool{}
+	c.repeatsAtMost[g.Group] = map[partitionID]int64{}
 	for _, p := range g.Partitions {
+		if p.Repeats < 0 && p.RepeatsAtMost >= 0 {
+			c.repeatsAtMost[g.Group][partitionID{modelName(p.Topic), p.Partition}] = p.RepeatsAtMost
+		}
 		c.skipsNothing[g.Group][partitionID{modelName(p.Topic), p.Partition}] = p.Skips == 0 && p.Problem == ""
 	}
 }
@@ -967,6 +1011,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 			gaps: map[partitionID]offsetRange{}, exact: exactness{}, warnings: map[string][]string{},
 			missing: map[partitionID]int64{}, decisions: p.Decisions, stopped: strings.Contains(p.Reason, stoppedNotice),
 			direction: p.Direction, subjects: map[string][]string{}, skipsNothing: map[string]map[partitionID]bool{},
+			repeatsAtMost: map[string]map[partitionID]int64{}, points: p.recoveryPoints(),
 		}
 		for _, one := range promotions.Items {
 			if one.Plan == p.ID {
@@ -1033,6 +1078,7 @@ type routeStatus struct {
 	blockers      []string      // of a failover
 	lag           int64         // includes the records that an open transaction holds back
 	recoveryPoint time.Duration // negative if it is unknown
+	completeUntil time.Time     // the recovery point as a time
 	limits        []string      // the codes that limit the readiness
 	conditions    []condition
 }
@@ -1045,11 +1091,12 @@ func (w *world) status() status {
 				Route struct {
 					Failover      string
 					Conditions    []condition
-					Possible      bool     `json:"failover_possible"`
-					Blockers      []string `json:"failover_blockers"`
-					Lag           int64    `json:"lag_records"`
-					HeldBack      int64    `json:"held_back_records"`
-					RecoveryPoint float64  `json:"recovery_point_seconds"`
+					Possible      bool      `json:"failover_possible"`
+					Blockers      []string  `json:"failover_blockers"`
+					Lag           int64     `json:"lag_records"`
+					HeldBack      int64     `json:"held_back_records"`
+					RecoveryPoint float64   `json:"recovery_point_seconds"`
+					CompleteUntil time.Time `json:"recovery_point"`
 				}
 			}
 		}
@@ -1061,7 +1108,7 @@ func (w *world) status() status {
 		r := one.Status.Route
 		route := &routeStatus{
 			failover: r.Failover, possible: r.Possible, blockers: r.Blockers, lag: r.Lag, conditions: r.Conditions,
-			recoveryPoint: time.Duration(r.RecoveryPoint * float64(time.Second)),
+			recoveryPoint: time.Duration(r.RecoveryPoint * float64(time.Second)), completeUntil: r.CompleteUntil,
 		}
 		if r.Lag != unknownLag {
 			route.lag += r.HeldBack

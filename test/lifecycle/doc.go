@@ -43,6 +43,9 @@
 //     and all topics are on one cluster, its registry is writable, and a standby has all IDs and the mode IMPORT. Every
 //     condition of schema sync has a cause.
 //  15. Accepting some risks never lets a blocker of another risk pass.
+//  16. Every record that was acknowledged before a recovery point is on the standby, or in a known gap. That covers the times
+//     of the route and of each topic, in the status after every step, in a dry run and in a report. A ready route has a recent
+//     recovery point. No group repeats more records than the limit in the report.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`. If a
 // route was ready then, and applications have only used it normally since, no report excuses a flaw: a promote has no blocker,
@@ -209,6 +212,7 @@
 //	agreement_test.go  the property 12
 //	outcomes_test.go  the property 13, for journeys_test.go and members_test.go
 //	registries_test.go  the property 14, for the registries, actions and scenarios of schemas_test.go
+//	recoverypoint_test.go  the property 16
 //	rebuild_test.go   `topics rebuild`, and the decisions of a failback
 //	config_test.go, rules_test.go  the configuration file
 //	world_test.go     one run, with its processes

@@ -52,6 +52,7 @@ func (w *world) observe() {
 	w.createMissingTopics()
 	w.checkGateways()
 	w.checkRegistries()
+	w.checkStatusPoints()
 }
 
 // read reads both clusters. If an application has just acted, changes of the active cluster are expected.
@@ -266,6 +267,7 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 		t.note("stranded", t.active)
 	}
 	w.noteLateLoss(t, c)
+	w.checkPoints("report", t, c.points, c)
 	w.checkFlawless(t, c)
 	w.checkPendingOffsets(t, c)
 	w.checkUnsyncedAccess(t, c)
@@ -477,6 +479,7 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	}
 
 	skipped, repeated := w.resume(t, name, i)
+	w.checkRepeatsAtMost(at, repeated)
 	reported, exact := c.exact[name][partitionID{t.name, i}]
 	// After a failover, exact refers to the last commit that the mirror has seen.
 	current := reported == t.on[t.active].partition(i).commits[name] || c.kind != failover && !c.changed
@@ -776,6 +779,7 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 		return
 	}
 	w.checkCopied("ready", t)
+	w.checkPointAdvances(t, route)
 	if locksOut(t) && w.settled {
 		w.violate(4, "ready-but-locked-out", t, "%s lacks an ACL", t.active.other.name)
 	}

@@ -50,12 +50,13 @@ type outcome struct {
 	Scenario    string // without the steps after the violation that has ended the run
 	Violations  []violation
 	Exemptions  exemptionCounts
+	Claims      claimCounts
 	Steps, Logs string
 }
 
 func (w *world) outcome() outcome {
 	return outcome{
-		Scenario: w.scenario.String(), Violations: w.violations, Exemptions: w.countExemptions(),
+		Scenario: w.scenario.String(), Violations: w.violations, Exemptions: w.countExemptions(), Claims: w.claims,
 		Steps: strings.Join(w.trace, "\n"), Logs: w.logs.String(),
 	}
 }
@@ -145,6 +146,7 @@ type tally struct {
 	mu         sync.Mutex
 	violations map[string]int             // by class
 	exemptions map[string]exemptionCounts // by the name of the scenario
+	claims     claimCounts
 }
 
 // add counts an outcome. It returns how often each class has been violated so far.
@@ -152,6 +154,9 @@ func (t *tally) add(name string, result outcome) map[string]int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.exemptions[name] = result.Exemptions
+	for origin, count := range result.Claims {
+		t.claims[origin] += count
+	}
 	for _, v := range result.Violations {
 		t.violations[v.Class]++
 	}
@@ -172,7 +177,7 @@ func (s search) run(t *testing.T, scenarios []namedScenario) {
 		scenarios = []namedScenario{parseNamed(t, "replay", *scenarioText)}
 	}
 
-	found := &tally{violations: map[string]int{}, exemptions: map[string]exemptionCounts{}}
+	found := &tally{violations: map[string]int{}, exemptions: map[string]exemptionCounts{}, claims: claimCounts{}}
 	var running errgroup.Group
 	running.SetLimit(s.parallel)
 	for _, one := range scenarios {
@@ -192,6 +197,7 @@ func (s search) run(t *testing.T, scenarios []namedScenario) {
 	}
 	t.Logf("%swhat the oracle has excused in %d scenarios\n%s",
 		testkit.SummaryHeading, len(found.exemptions), formatExemptions(found.exemptions))
+	t.Logf("checked recovery points and limits: %s", found.claims)
 }
 
 // check runs a scenario, and fails the test at its first violation that is not known.

@@ -84,6 +84,7 @@ type world struct {
 	postponed   step          // runs within the next cutover, after the delay
 	violations  []violation
 	exempted    map[exemptFlaw]bool
+	claims      claimCounts
 	until       stopRule
 	trace       []string
 	logs        processLogs
@@ -99,6 +100,7 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 	w.routeName = defaultRouteName
 	w.until = until
 	w.exempted = map[exemptFlaw]bool{}
+	w.claims = claimCounts{}
 	w.logs.tap = &w.tap
 	w.open()
 	if s.mayEndWithoutStandby() {
