@@ -8,17 +8,20 @@
 //
 // # Recovery point
 //
-// The recovery point of a partition is the age of the oldest source record that is not yet on the target.
+// The recovery point is a time before which the target has every record. The [Monitor] lists the log end offsets at an
+// interval. When the target has acknowledged everything before a listed offset, the time before that request is proven.
+// Package status combines these times with the listings of the source's topics, and package monitor passes the result on to
+// the next leader.
 //
-// The age comes from the record's timestamp. A worker reads the timestamp from the first batch in its queue. If the
-// record is in no queue, the [Monitor] fetches one batch from the source.
+// The Monitor also estimates the age of the oldest source record that is not yet on the target. The age comes from the
+// record's timestamp. A worker reads the timestamp from the first batch in its queue. If the record is in no queue, the
+// Monitor fetches one batch from the source.
 //
-// A producer can set any timestamp. The Monitor therefore also lists the log end offsets at an interval. A record was
-// appended after the last listing that did not include it, and before the first listing that did. A timestamp outside
-// of that range is moved to the nearest end of the range.
+// A producer can set any timestamp. But a record was appended after the last listing that did not include it, and before
+// the first listing that did. A timestamp outside of that range is moved to the nearest end of the range.
 //
-// The result is 0 only if a recent response from the source shows that no record is missing. While the source does not
-// respond, the result is the time since its last response, because producers may still be writing to the source.
+// The age is 0 only if a recent response from the source shows that no record is missing. While the source does not
+// respond, the age is the time since its last response, because producers may still be writing to the source.
 //
 // # Progress group
 //

@@ -240,3 +240,27 @@ func TestLongOutageKeepsABoundedHistoryAndNeverUnderstatesTheAge(t *testing.T) {
 		require.InDelta(w.t, 1100, w.after(0).Seconds(), 100)
 	})
 }
+
+// The worker of a paused partition does not notice that the topic was recreated.
+func TestRecordsOfANewLogDoNotCountAsCopied(t *testing.T) {
+	t.Parallel()
+	simulate(t, "recreated", func(w *world) {
+		until := func() time.Time { return w.monitor.RecoveryPoint(w.Progress(context.Background())[0]).CompleteUntil }
+		w.append(time.Now())
+		w.append(time.Now())
+		w.report(Progress{Acked: 2})
+		w.after(12 * s)
+		require.NotZero(w.t, until())
+
+		w.with(func() { w.log = nil })
+		for range 3 {
+			w.append(time.Now())
+			w.after(12 * s)
+			require.Zero(w.t, until())
+		}
+
+		w.report(Progress{Acked: 3})
+		w.after(12 * s)
+		require.WithinDuration(w.t, time.Now(), until(), MaxInterval)
+	})
+}

@@ -70,32 +70,37 @@ groups:
         annotations:
           summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} is healthy, but a failover would not cover everything{{ with $labels.condition }}: {{ . }}{{ end }}."
           runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ or $labels.condition \"causewayfailovernotready\" }}"
-      # Replace 300 with your recovery point objective in seconds. A route that has ended has no failover readiness.
+      # Replace 300 with your recovery point objective in seconds. The route's metric also grows for the topics that a
+      # promote has moved on purpose, so the metric of the topics replaces it then, and while it is unknown.
       - alert: CausewayRecoveryPointHigh
-        expr: max by (job, route, direction) (causeway_recovery_point_seconds) > 300 and on (job, route, direction) causeway_route_failover_ready
+        expr: >-
+          (max by (job, route) (causeway_route_recovery_point_seconds) unless on (job, route) causeway_conditions{condition="promoted"}
+          or max by (job, route) (causeway_recovery_point_seconds)) > 300
+          unless on (job, route) causeway_conditions{condition="failed_over"}
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "If the source of route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} were lost now, the records of the last {{ $value | humanizeDuration }} could be lost."
+          summary: "If the source of route {{ $labels.route }} were lost now, the records of the last {{ $value | humanizeDuration }} could be lost."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayrecoverypointhigh
-      # A high recovery point pages unless an error has already paged. A missing topic does not explain lag.
+      # A high recovery point pages unless an error has already paged.
       - alert: CausewayRouteLagging
         expr: >-
-          max by (job, route, direction) (ALERTS{alertname="CausewayRecoveryPointHigh",alertstate="firing"})
-          unless on (job, route, direction) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing",condition!="topic_not_mirrored"}
+          max by (job, route) (ALERTS{alertname="CausewayRecoveryPointHigh",alertstate="firing"})
+          unless on (job, route) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing"}
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} exceeds its recovery point objective, and no error explains it."
+          summary: "Route {{ $labels.route }} exceeds its recovery point objective, and no error explains it."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayroutelagging
+      # A route that has ended has no failover readiness.
       - alert: CausewayRecoveryPointUnknown
         expr: >-
-          max by (job, route, direction) (causeway_recovery_point_unknown_partitions) > 0
-          and on (job, route, direction) causeway_route_failover_ready
+          group by (job, route) (causeway_route_failover_ready) unless on (job, route) causeway_route_recovery_point_seconds
+          unless on (job, route) causeway_conditions{condition="failed_over"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The recovery point of {{ $value }} partitions of route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} is unknown. Any number of their records may be missing from the target."
+          summary: "The recovery point of route {{ $labels.route }} is unknown. Any number of records may be missing from the standby."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayrecoverypointunknown
 
   # These alerts report events after which the route may be healthy again. increase() misses the events that were

@@ -15,8 +15,7 @@ tests:
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="source_unreachable",code="source_unreachable",severity="error"}', values: "_ 1x19 stale"}
       - {series: 'causeway_conditions{job="causeway",instance="c2",route="r",condition="source_unreachable",code="source_unreachable",severity="error"}', values: "_ 1x19 stale"}
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="partition_not_started",severity="warning"}', values: "_ 4x19 stale"}
-      - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r",topic="a",partition="0"}', values: "0+60x20 0x20"}
-      - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r",topic="b",partition="0"}', values: "0+60x20 0x20"}
+      - {series: 'causeway_route_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "0+60x20 0x20"}
     promql_expr_test:
       - eval_time: 1m15s
         expr: &firing count by (alertname, route, condition, type, reason) (ALERTS{alertstate="firing"})
@@ -52,7 +51,8 @@ tests:
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_worker",severity="error"}', values: "_ _ 1x5 stale"}
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="partition_draining",severity="warning"}', values: "_x20 3 stale"}
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="draining",severity="warning"}', values: "_x31 1x3 stale"}
-      - {series: 'causeway_recovery_point_unknown_partitions{job="causeway",instance="c1",route="r"}', values: "4x7 0x26 stale"}
+      - {series: 'causeway_route_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "_x8 5x26 stale"}
+      - {series: 'causeway_route_recovery_point_seconds{job="causeway",instance="c2",route="r"}', values: "_x36 5x60"}
       - {series: 'up{job="causeway",instance="c1"}', values: "1x34 0 0 stale"}
       - {series: 'up{job="causeway",instance="c2"}', values: "_x30 0 1x60"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c2",route="r"}', values: "_x32 0x3 1x60"}
@@ -93,8 +93,7 @@ tests:
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="promoted",code="retired",severity="info"}', values: "_x20 1x40"}
       - {series: 'causeway_conditions{job="causeway",instance="w1",route="r",condition="source_unreachable",code="source_unreachable",severity="error"}', values: "1x60"}
       - {series: 'causeway_conditions{job="causeway",instance="w1",route="r",condition="status_unknown",code="worker_view",severity="info"}', values: "1x60"}
-      - {series: 'causeway_recovery_point_unknown_partitions{job="causeway",instance="c1",route="r"}', values: "0x19 4x40"}
-      - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r",topic="a",partition="0"}', values: "0x19 900x40"}
+      - {series: 'causeway_route_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "0+60x19 stale"}
     promql_expr_test:
       - eval_time: 15s
         expr: *firing
@@ -160,6 +159,8 @@ tests:
   - name: healthy routes are not ready for a failover, with and without a condition
     interval: 1m
     input_series:
+      - {series: 'causeway_route_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "5x30"}
+      - {series: 'causeway_route_recovery_point_seconds{job="causeway",instance="c1",route="s"}', values: "5x30"}
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x30"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "0x30"}
@@ -177,19 +178,22 @@ tests:
           - {labels: '{alertname="CausewayFailoverNotReady",route="r",condition="group_not_selected"}', value: 1}
           - {labels: '{alertname="CausewayFailoverNotReady",route="s"}', value: 1}
 
-  - name: a route falls behind, and its only error does not explain that
+  - name: a wave is promoted on purpose, and the remaining topics later fall behind
     interval: 1m
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
-      - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "0x30"}
-      - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "0x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="topic_not_mirrored",code="topic_missing",severity="error"}', values: "1x30"}
-      - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r",topic="a",partition="0"}', values: "0+60x30"}
+      - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x30"}
+      - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "1x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="promoted",severity="info"}', values: "1x30"}
+      - {series: 'causeway_route_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "0+60x30"}
+      - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r",topic="a"}', values: "0x19 400x10"}
     promql_expr_test:
-      - eval_time: 10m
+      - eval_time: 15m
+        expr: *firing
+        exp_samples: []
+      - eval_time: 25m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayRouteError",route="r",condition="topic_not_mirrored"}', value: 1}
           - {labels: '{alertname="CausewayRecoveryPointHigh",route="r"}', value: 1}
           - {labels: '{alertname="CausewayRouteLagging",route="r"}', value: 1}
 
@@ -200,7 +204,7 @@ tests:
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x30"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN"}
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",severity="info",condition="copy_only",code="copy_only"}', values: "1x30"}
-      - {series: 'causeway_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "0x19 400x10"}
+      - {series: 'causeway_route_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "0x19 400x10"}
     promql_expr_test:
       - eval_time: 15m
         expr: *firing
@@ -216,7 +220,6 @@ tests:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x30"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "1x30"}
-      - {series: 'causeway_recovery_point_unknown_partitions{job="causeway",instance="c1",route="r"}', values: "2x30"}
     promql_expr_test:
       - eval_time: 4m
         expr: *firing

@@ -129,7 +129,7 @@ func TestAlertsCanBeAdapted(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{
-		"CausewayRecoveryPointHigh": `> 60 and`, "CausewayDiskFull": `< 5000000000$`, "CausewayProcessWarning": `< 7,`, "CausewayGatewayNoContact": `> 9$`,
+		"CausewayRecoveryPointHigh": `> 60 unless`, "CausewayDiskFull": `< 5000000000$`, "CausewayProcessWarning": `< 7,`, "CausewayGatewayNoContact": `> 9$`,
 	} {
 		require.Regexp(t, want, rules[name].Expr.StrVal)
 	}

@@ -56,7 +56,7 @@ func TestComposeServicesReferToEachOther(t *testing.T) {
 	require.NotEqual(t, services["source"].Environment["CLUSTER_ID"], services["target"].Environment["CLUSTER_ID"])
 	grafana := services["grafana"]
 	home := grafana.Environment["GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH"]
-	require.Contains(t, grafana.file(t, home), "causeway_recovery_point_seconds")
+	require.Contains(t, grafana.file(t, home), "causeway_route_recovery_point_seconds")
 	require.Contains(t, grafana.file(t, "/etc/grafana/provisioning/dashboards/causeway.yaml"), "path: "+path.Dir(home))
 	require.Contains(t, grafana.file(t, "/etc/grafana/provisioning/datasources/causeway.yaml"), "http://prometheus:9090")
 }

@@ -157,7 +157,9 @@ func TestDashboardInPrometheus(t *testing.T) {
 		d.await(t, title, ".*", "route", map[string]float64{"a-b": 1, "b-a": 1})
 		d.await(t, title, "not-scraped", "route", map[string]float64{})
 	}
-	d.await(t, "Recovery point", "b-a", "route", map[string]float64{"b-a": 0})
+	testkit.AwaitTrue(t, func() bool {
+		return d.query(t, "causeway_route_recovery_point_seconds", "", "route")["a-b"] > 0
+	}, "the route has no recovery point")
 	for _, route := range []string{".*", "a-b"} {
 		testkit.Await(t, func() error { // a rate needs two scrapes
 			if empty := d.emptyPanels(t, route); len(empty) > 0 {

@@ -149,5 +149,8 @@ func TestDashboardDuringIncidents(t *testing.T) {
 
 // withVariables replaces Grafana's variables in a query. It selects the given routes, and all processes and topics.
 func withVariables(expr, route string) string {
-	return strings.NewReplacer("$__rate_interval", "1m", "$route", route, "$process", ".*", "$topic", ".*").Replace(expr)
+	return strings.NewReplacer(
+		"$__rate_interval", "1m", "$__range_s", "6000", "$__range", "100m", "$objective", "300",
+		"$route", route, "$process", ".*", "$topic", ".*",
+	).Replace(expr)
 }

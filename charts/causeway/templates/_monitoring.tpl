@@ -33,7 +33,7 @@ inside the dashboard's JSON.
   "certificateExpirySeconds" "causeway_server_certificate_expiry_seconds"
   "gatewayContactSeconds" "causeway_gateway_last_contact_timestamp_seconds" -}}
 {{- range $key, $threshold := .Values.prometheusRule.thresholds -}}
-{{- $text = regexReplaceAll (printf `(%s\)? [<>] )\d+` (get $metrics $key)) $text (printf "${1}%d" (int64 $threshold)) -}}
+{{- $text = regexReplaceAll (printf `(%s\)* [<>] )\d+` (get $metrics $key)) $text (printf "${1}%d" (int64 $threshold)) -}}
 {{- end -}}
 {{- $text -}}
 {{- end -}}

@@ -31,6 +31,8 @@ func write(w io.Writer) error {
 		WithVariable(variable("route", "Route", "label_values(causeway_route_info, route)")).
 		WithVariable(variable("process", "Process", "label_values(causeway_route_info"+ofRoute+", instance)")).
 		WithVariable(variable("topic", "Topic", "label_values(causeway_lag_records"+ofRoute+", topic)")).
+		WithVariable(dashboard.NewTextBoxVariableBuilder("objective").Label("RPO in seconds").
+			DefaultValue(dashboard.StringOrMap{String: new("300")})).
 		Annotation(annotation("Data", "red", "range_skipped|target_changed|source_diverged|duplicates_possible|foreign_writer")).
 		Annotation(annotation("Workers", "blue", "worker_joined|worker_lost|leader_changed"))
 
@@ -41,7 +43,7 @@ func write(w io.Writer) error {
 			builder.WithPanel(p)
 		}
 	}
-	for _, r := range []row{topics(), dataPath(), sync(), cutovers(), processes()} {
+	for _, r := range []row{rpo(), topics(), dataPath(), sync(), cutovers(), processes()} {
 		collapsed := dashboard.NewRowBuilder(r.title).Collapsed(true)
 		for _, p := range r.panels {
 			collapsed.WithPanel(p)

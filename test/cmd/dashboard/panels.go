@@ -60,6 +60,15 @@ func colored(text, color string) dashboard.ValueMappingResult {
 // route that expr does not return. The value -2 means that the route has ended. The query is instant, so that an old
 // value is not shown as the current one.
 func byRoute(title, help, expr string, texts valueTexts) *stat.PanelBuilder {
+	return statPanel(title, help, expr+" or -1 * group by (route, direction) (causeway_route_info"+ofRoute+")", texts)
+}
+
+// wholeRoute is like byRoute for a value that covers both directions.
+func wholeRoute(title, help, expr string) *stat.PanelBuilder {
+	return statPanel(title, help, expr+" or -1 * group by (route) (causeway_route_info"+ofRoute+")", valueTexts{})
+}
+
+func statPanel(title, help, expr string, texts valueTexts) *stat.PanelBuilder {
 	texts["-1"], texts["-2"] = colored(unknown, "red"), colored("route has ended", "blue")
 	return stat.NewPanelBuilder().
 		Title(title).
@@ -67,7 +76,7 @@ func byRoute(title, help, expr string, texts valueTexts) *stat.PanelBuilder {
 		Span(width).
 		Height(height).
 		Datasource(source()).
-		WithTarget(query("{{route}} {{direction}}", expr+" or -1 * group by (route, direction) (causeway_route_info"+ofRoute+")").Instant()).
+		WithTarget(query("{{route}} {{direction}}", expr).Instant()).
 		NoValue(unknown).
 		Thresholds(neutral()).
 		Mappings([]dashboard.ValueMapping{{ValueMap: &dashboard.ValueMap{Type: dashboard.MappingTypeValueToText, Options: texts}}}).

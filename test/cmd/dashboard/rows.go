@@ -4,10 +4,11 @@ import "fmt"
 
 // Label selectors for the selected routes, processes and topics.
 const (
-	ofRoute    = `{route=~"$route"}`
-	ofProcess  = `{route=~"$route",instance=~"$process"}`
-	ofInstance = `{instance=~"$process"}` // for the metrics of a whole process, whose label route names the deployment
-	ofTopic    = `{route=~"$route",topic=~"$topic"}`
+	ofRoute      = `{route=~"$route"}`
+	ofProcess    = `{route=~"$route",instance=~"$process"}`
+	ofInstance   = `{instance=~"$process"}` // for the metrics of a whole process, whose label route names the deployment
+	ofTopic      = `{route=~"$route",topic=~"$topic"}`
+	ofPartitions = `{route=~"$route",topic=~"$topic",partition!=""}` // without the series that has a sum
 )
 
 func ofTypes(types string) string { return `{route=~"$route",type=~"` + types + `"}` }
@@ -28,8 +29,10 @@ const (
 	// partitionLag uses the leader's measurement for a partition that no worker reports. A route has no lag while its
 	// source is unreachable, because the last known log end offsets would show it as caught up.
 	partitionLag = "(max by (route, direction, topic, partition) (causeway_lag_records" + ofTopic + ")" +
-		" or max by (route, direction, topic, partition) (causeway_controller_lag_records" + ofTopic + "))" +
+		" or max by (route, direction, topic, partition) (causeway_controller_lag_records" + ofPartitions + "))" +
 		` unless on (route, direction) causeway_conditions{condition="source_unreachable"}`
+
+	recoveryPoint = "max by (route) (causeway_route_recovery_point_seconds" + ofRoute + ")"
 
 	topicLegend = "{{topic}} ({{route}})" // a topic has only one direction at a time
 )
@@ -78,23 +81,35 @@ func safety() row {
 }
 
 func lag() row {
-	const (
-		known      = "max by (route, direction) (causeway_recovery_point_seconds" + ofRoute + ")"
-		incomplete = "(causeway_recovery_point_unknown_partitions" + ofRoute + " > 0)"
-	)
 	return row{"How far behind is it?", []panel{
-		byRoute("Recovery point",
-			"The age of the oldest source record that is not yet on the target. Alert: CausewayRecoveryPointHigh.",
-			ended+" or -1 * group by (route, direction) "+incomplete+" or "+known, valueTexts{}).Unit("s").Span(5),
-		graph("Recovery point over time", "s",
-			"While the recovery point of a partition is unknown, the route has a lower bound or a gap.",
-			query("{{route}} {{direction}}", known+" unless on (route, direction) "+incomplete),
-			query("{{route}} {{direction}} (at least)", known+" > 0 and on (route, direction) "+incomplete)).Span(7),
+		wholeRoute("Recovery point",
+			"The standby has every record that is older. Alert: CausewayRecoveryPointHigh.",
+			recoveryPoint+" or -2 * (group by (route) (causeway_route_healthy"+ofRoute+") unless on (route) "+
+				"causeway_route_failover_ready"+ofRoute+")").Unit("s").Span(5),
+		graph("Recovery point over time", "s", "The line has a gap while the recovery point is unknown.",
+			query("{{route}}", recoveryPoint)).Span(7),
 		graph("Lag", "short",
 			"Records that are not yet on the target, for the top ten topics. Unknown while the source is unreachable.",
 			query(topicLegend, topTen("sum by (route, direction, topic) ("+partitionLag+")"))).Span(6),
 		graph("Records per second", "short", "Records that the target has acknowledged, for the top ten topics.",
 			query(topicLegend, topTen(rate("route, direction, topic", "causeway_records_total"+ofTopic)))).Span(6),
+	}}
+}
+
+// rpo describes the selected period. It takes one sample each minute, and a minute without one is never within the objective.
+func rpo() row {
+	const (
+		eachMinute = "[$__range:1m])"
+		routes     = "group by (route) (max_over_time(causeway_route_info" + ofRoute + "[$__range]))"
+	)
+	return row{"RPO", []panel{
+		wholeRoute("Worst recovery point", "The highest value in the selected period. It omits the time without data.",
+			"max by (route) (max_over_time(causeway_route_recovery_point_seconds"+ofRoute+"[$__range]))").Unit("s"),
+		wholeRoute("Time within the RPO", "The share of the selected period in which the recovery point was known, and within the objective.",
+			"clamp_max(sum_over_time(("+recoveryPoint+" <= bool $objective)"+eachMinute+" / ($__range_s / 60), 1)").
+			Unit("percentunit").Decimals(3),
+		wholeRoute("Time without data", "The recovery point was unknown, the route did not run, or Prometheus did not scrape its leader.",
+			"clamp_min($__range_s - count_over_time(("+recoveryPoint+")"+eachMinute+" * 60, 0) or $__range_s * "+routes).Unit("s"),
 	}}
 }
 

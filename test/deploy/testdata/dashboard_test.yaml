@@ -1,20 +1,34 @@
 # A promtool test. TestDashboardDuringIncidents replaces each PANEL with the query that has this title and letter.
 evaluation_interval: 1h
 tests:
-  - name: an unknown recovery point is never 0
-    interval: 1h
+  # The selected period has 100 minutes, and the objective is 5.
+  - name: a period has a failover of 20 minutes, a scrape gap of 10 minutes, and then another leader
+    interval: 1m
     input_series:
-      - {series: 'causeway_recovery_point_seconds{route="known"}', values: "0"}
-      - {series: 'causeway_recovery_point_seconds{route="unknown"}', values: "0"}
-      - {series: 'causeway_recovery_point_seconds{route="bounded"}', values: "40"}
-      - {series: 'causeway_recovery_point_unknown_partitions{route="known"}', values: "0"}
-      - {series: 'causeway_recovery_point_unknown_partitions{route="unknown"}', values: "1"}
-      - {series: 'causeway_recovery_point_unknown_partitions{route="bounded"}', values: "1"}
+      - {series: 'causeway_route_recovery_point_seconds{route="drill",instance="c1"}', values: "5x30 60+60x19 5x9 stale"}
+      - {series: 'causeway_route_recovery_point_seconds{route="drill",instance="c2"}', values: "_x71 5x30"}
+      - {series: 'causeway_route_recovery_point_seconds{route="good"}', values: "5x101"}
+      - {series: 'causeway_route_info{route="drill",direction="reverse"}', values: "1x101"}
+      - {series: 'causeway_route_info{route="unknown"}', values: "1x101"}
     promql_expr_test:
-      - expr: PANEL(Recovery point over time, A)
-        exp_samples: [{labels: '{route="known"}', value: 0}]
-      - expr: PANEL(Recovery point over time, B)
-        exp_samples: [{labels: '{route="bounded"}', value: 40}]
+      - expr: PANEL(Worst recovery point, A)
+        eval_time: 100m30s
+        exp_samples:
+          - {labels: '{route="drill"}', value: 1200}
+          - {labels: '{route="good"}', value: 5}
+          - {labels: '{route="unknown"}', value: -1}
+      - expr: PANEL(Time within the RPO, A)
+        eval_time: 100m30s
+        exp_samples:
+          - {labels: '{route="drill"}', value: 0.75}
+          - {labels: '{route="good"}', value: 1}
+          - {labels: '{route="unknown"}', value: -1}
+      - expr: PANEL(Time without data, A)
+        eval_time: 100m30s
+        exp_samples:
+          - {labels: '{route="drill"}', value: 600}
+          - {labels: '{route="good"}', value: 0}
+          - {labels: '{route="unknown"}', value: 6000}
 
   - name: the lag includes a partition without a worker, and omits a route without a source
     interval: 1h
@@ -22,6 +36,7 @@ tests:
       - {series: 'causeway_lag_records{route="a",topic="orders",partition="0"}', values: "1"}
       - {series: 'causeway_controller_lag_records{route="a",topic="orders",partition="0"}', values: "20"}
       - {series: 'causeway_controller_lag_records{route="a",topic="orders",partition="1"}', values: "300"}
+      - {series: 'causeway_controller_lag_records{route="a"}', values: "4000"} # the partitions that are being copied
       - {series: 'causeway_lag_records{route="b",topic="orders",partition="0"}', values: "0"}
       - {series: 'causeway_conditions{route="b",code="source_unreachable"}', values: "1"}
     promql_expr_test:
