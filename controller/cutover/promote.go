@@ -495,7 +495,7 @@ func (f *fencer) reportOffsets(ctx context.Context, try *attempt, observed *obse
 	try.data.setPartitions(promoted, observed.WithGaps(f.gaps.Known()))
 	try.data.setRecoveryPoints(promoted)
 	if try.procedure.Move.Forced {
-		try.data.boundRepeats(!try.data.WithSource)
+		try.data.boundRepeats(promoted, !try.data.WithSource)
 	}
 	try.add(check.GapsLeftBehind(observed.WithGaps(f.gaps.Known())))
 	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven})

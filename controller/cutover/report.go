@@ -214,10 +214,10 @@ func (r *Report) recoveryPointOf(topics map[string]observe.Topic) (earliest time
 
 // boundRepeats raises RepeatsAtMost to the cutover offsets. The mirror may have copied more records since the last round of
 // group sync, and a group may have read them on the source. stale is true if that round has not read the source.
-func (r *Report) boundRepeats(stale bool) {
-	ends := make(map[route.Partition]route.Offset, len(r.Partitions))
-	for i := range r.Partitions {
-		ends[r.Partitions[i].source()] = r.Partitions[i].TargetOffset
+func (r *Report) boundRepeats(promoted map[string]*topicstate.Promotion, stale bool) {
+	ends := map[route.Partition]route.Offset{}
+	for p, cut := range topicstate.Partitions(promoted) {
+		ends[p] = cut.Ending.End // the cutover offset also counts the markers of the fence
 	}
 
 	groups := slices.Clone(r.Groups)

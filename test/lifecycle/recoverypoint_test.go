@@ -90,8 +90,8 @@ func (w *world) checkPoints(origin string, t *topic, claimed recoveryPoints, c *
 }
 
 // unprotected returns the acknowledged records that the standby should have, and lacks. That includes those behind an open
-// transaction. The mirror needs some seconds to notice that the standby has lost a copy, so such a record counts only while
-// nothing changes.
+// transaction. The mirror needs some seconds to notice that the standby has lost a copy, so such a record counts only after
+// it has settled.
 func (w *world) unprotected(t *topic) []entry {
 	missing := w.unmirrored(t)
 	if tx := w.transaction; tx != nil && tx.topic == t && tx.site == t.active {
@@ -101,7 +101,8 @@ func (w *world) unprotected(t *topic) []entry {
 			}
 		}
 	}
-	return slices.DeleteFunc(missing, func(e entry) bool { return e.aborted || e.origin != t.active || e.copied && !w.steady })
+	noticed := w.settled && time.Since(t.standbyLoss) >= settleTime
+	return slices.DeleteFunc(missing, func(e entry) bool { return e.aborted || e.origin != t.active || e.copied && !noticed })
 }
 
 // maxPointAge is the highest age of the recovery point of a route that is ready and has caught up.
