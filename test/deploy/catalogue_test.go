@@ -136,6 +136,9 @@ func labelNames(e ast.Expr) (names []string) {
 }
 
 func text(e ast.Expr) string {
+	if joined, ok := e.(*ast.BinaryExpr); ok && joined.Op == token.ADD {
+		return text(joined.X) + text(joined.Y)
+	}
 	literal, ok := e.(*ast.BasicLit)
 	if !ok || literal.Kind != token.STRING {
 		return ""

@@ -1,5 +1,5 @@
 # A promtool test. TestDashboardDuringIncidents replaces each PANEL with the query that has this title and letter.
-evaluation_interval: 1h
+evaluation_interval: 1m
 tests:
   # The selected period has 100 minutes, and the objective is 5.
   - name: a period has a failover of 20 minutes, a scrape gap of 10 minutes, and then another leader
@@ -38,7 +38,7 @@ tests:
       - {series: 'causeway_controller_lag_records{route="a",topic="orders",partition="1"}', values: "300"}
       - {series: 'causeway_controller_lag_records{route="a"}', values: "4000"} # the partitions that are being copied
       - {series: 'causeway_lag_records{route="b",topic="orders",partition="0"}', values: "0"}
-      - {series: 'causeway_conditions{route="b",code="source_unreachable"}', values: "1"}
+      - {series: 'causeway_conditions{route="b",condition="source_unreachable"}', values: "1"}
     promql_expr_test:
       - expr: PANEL(Lag, A)
         exp_samples: [{labels: '{route="a",topic="orders"}', value: 301}]
