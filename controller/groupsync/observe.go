@@ -42,7 +42,7 @@ func totalsOf(groups []Group, promoted map[string]bool) *status.GroupTotals {
 			}
 		}
 		if part, relevant := groups[i].In(func(topic string) bool { return moved[topic] }); relevant {
-			totals.Add(part.Group, part.Skips, part.Repeats)
+			totals.Add(part.Group, part.Skips, part.RepeatsAtMost)
 		}
 	}
 	return totals

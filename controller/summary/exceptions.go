@@ -40,9 +40,8 @@ const (
 type problem struct {
 	status.Condition
 
-	label      string
-	accepted   status.Risk
-	inHeadline bool // the headline has its summary
+	label    string
+	accepted status.Risk
 }
 
 func (p *problem) stops() bool { return p.label == labelBlocker || p.label == labelWaits }
@@ -61,12 +60,13 @@ func problemsOf(conditions []status.Condition) (all []problem) {
 		switch {
 		case condition.Severity == status.Error:
 			label = labelError
-		case condition.Severity == status.Warning:
-			label = labelWarning
-		case condition.Failover == status.NotReady:
+		case condition.Severity == status.Warning, condition.Failover == status.NotReady:
 			label = labelWarning
 		case condition.Failover != "":
 			label = labelLimit
+		}
+		if label == labelNote { // a note needs no action
+			condition.Remedy = ""
 		}
 		all = append(all, problem{Condition: condition, label: label})
 	}
@@ -134,15 +134,11 @@ func hiddenRemedies(group []*problem, showsFirst bool) (hidden int) {
 func (c *Context) exceptionOf(group []*problem) status.Exception {
 	first := group[0]
 	text := c.withNames(cmp.Or(first.Summary, first.Code.Entry().Summary))
-	message := shorten(first.Message, maxMessage)
+	message := shorten(c.withNames(first.Message), maxMessage)
 	if first.Count > 1 && strings.HasSuffix(message, "…") && !strings.HasSuffix(text, " more)") {
 		message += " (" + human.Count(first.Count) + " in all)"
 	}
-	switch {
-	case message == "":
-	case first.inHeadline:
-		text = message
-	default:
+	if message != "" {
 		text += ": " + message
 	}
 

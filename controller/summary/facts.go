@@ -28,6 +28,8 @@ type Context struct {
 	Route string
 	// Source and Target are the names of the clusters. OfPlan takes them from the plan.
 	Source, Target string
+	// ExportFile is the file to which the CLI saves the records that a plan gives up. It may be empty.
+	ExportFile string
 }
 
 // add adds a fact, unless all its sentences are empty.
@@ -59,10 +61,10 @@ func (c *Context) addOutage(s *status.Summary, outage *status.Condition) {
 	add(s, c.Source, text)
 }
 
-// whenToFailOver is the advice during an outage. The mirror cannot tell a lost cluster from a lost connection.
-func (c *Context) whenToFailOver() string {
-	return "Fail over if the applications cannot use " + cluster(c.Source) + " either, and cannot wait for it. " +
-		"If it returns, mirroring resumes by itself."
+// addAdvice says when to fail over. The mirror cannot tell a lost cluster from a lost connection.
+func (c *Context) addAdvice(s *status.Summary) {
+	add(s, "Advice", "Fail over if the applications cannot use "+cluster(c.Source)+" either, and cannot wait.",
+		"If it returns first, mirroring resumes by itself.")
 }
 
 // recoveryPoint says up to what time the target is complete.
@@ -85,7 +87,7 @@ func (c *Context) addBehind(s *status.Summary, behind *status.Behind) {
 	if behind == nil {
 		return
 	}
-	names := strings.Join(behind.Topics, ", ")
+	names := cmp.Or(strings.Join(behind.Topics, ", "), "Selected topics may have no copy")
 	if more := behind.Count - len(behind.Topics); more > 0 {
 		names += " and " + human.Plural(more, "more topic")
 	}
@@ -96,7 +98,7 @@ func (c *Context) addBehind(s *status.Summary, behind *status.Behind) {
 func groupTotals(count int, groups []cutover.Group) *status.GroupTotals {
 	totals := &status.GroupTotals{}
 	for i := range groups {
-		totals.Add(groups[i].Group, groups[i].Skips, groups[i].Repeats)
+		totals.Add(groups[i].Group, groups[i].Skips, groups[i].RepeatsAtMost)
 	}
 	totals.Count = count
 	return totals

@@ -32,8 +32,13 @@ func OfPlan(plan *cutover.Plan, outlook Outlook, c Context) *status.Summary {
 	if plan.RebuildsAll() {
 		problems = without(problems, status.TopicRebuilt) // the operator has asked for it, and a fact lists the topics
 	}
+	if c.ExportFile != "" && plan.State == planstate.Done { // a fact has the exported records
+		problems = slices.DeleteFunc(problems, func(p problem) bool {
+			return p.label == labelWarning && p.Remedy == "" && (p.Code == status.StrandedRecords || p.Code == status.OnlyCopy)
+		})
+	}
 	// A plan that was refused at once has read no cluster, and its zeros mean nothing.
-	if examined := plan.Totals.Partitions > 0 || plan.Totals.Topics > 0 && len(plan.Blockers) == 0; examined || plan.Rebuilds() {
+	if examined := plan.Totals.Partitions > 0 || len(plan.Topics) > 0 && len(plan.Blockers) == 0; examined || plan.Rebuilds() {
 		c.addResults(s, plan, problems)
 	}
 	add(s, "Result", resultOf(plan))
@@ -149,13 +154,11 @@ func (c *Context) forecast(plan *cutover.Plan) string {
 func (c *Context) addSource(s *status.Summary, plan *cutover.Plan, outlook Outlook, problems []problem) []problem {
 	reachable := slices.IndexFunc(problems, func(p problem) bool { return p.Code == status.SourceReachable })
 	outage, down := outageOf(outlook.Conditions)
-	advice := ""
 	switch {
 	case reachable < 0:
 		problems = without(problems, expectedInOutage()...)
 		if down && plan.State == planstate.Planned {
 			c.addOutage(s, &outage)
-			advice = c.whenToFailOver()
 		}
 	case problems[reachable].Message == "" && problems[reachable].label == labelBlocker && plan.State == planstate.Planned:
 		problems = slices.Delete(problems, reachable, reachable+1) // the headline and the commands explain it
@@ -164,10 +167,9 @@ func (c *Context) addSource(s *status.Summary, plan *cutover.Plan, outlook Outlo
 		return problems
 	}
 
-	if advice == "" {
-		add(s, "Readiness", string(outlook.Readiness))
-	} else {
-		add(s, "Readiness", string(outlook.Readiness)+".", advice)
+	add(s, "Readiness", string(outlook.Readiness))
+	if down && reachable < 0 {
+		c.addAdvice(s)
 	}
 	for _, limit := range problemsOf(outlook.Conditions) { // the plan has the limits that concern its topics
 		known := hasFinding(plan.Blockers, limit.Code) || hasFinding(plan.Warnings, limit.Code)
@@ -221,10 +223,18 @@ func (c *Context) nextSteps(plan *cutover.Plan) (steps []status.NextStep) {
 		if !blocker.Acceptable || !plan.Kind.HasDestination() {
 			return steps
 		}
-		options.Accept = options.Accept.With(blocker.Risk)
+		options.Accept = options.Accept.With(RisksToAccept(&blocker)...)
 	}
 	if len(plan.Blockers) > 0 {
 		label += " anyway"
 	}
 	return append(steps, status.NextStep{Label: label, Command: c.command(options, plan.Patterns)})
+}
+
+// RisksToAccept returns the risks with which a cutover continues despite an acceptable blocker.
+func RisksToAccept(blocker *finding.Finding) status.Accepted {
+	if blocker.Code == status.GroupBypassesGateway { // no gateway can make such a member release its partitions
+		return status.RisksOf(blocker.Code, status.GroupKeepsPartitions)
+	}
+	return status.RisksOf(blocker.Code)
 }

@@ -34,7 +34,7 @@ func (c *Context) addResults(s *status.Summary, plan *cutover.Plan, problems []p
 	}
 	add(s, factTopics, topicsOfPlan(plan))
 	if plan.Rebuilds() {
-		addDeletions(s, plan)
+		c.addDeletions(s, plan)
 	}
 
 	// The response to a repeated request may not have read the clusters, so it does not claim that there is no group.
@@ -73,7 +73,7 @@ func (c *Context) addDataOfPlan(s *status.Summary, plan *cutover.Plan) {
 	switch plan.Kind {
 	case cutover.Failover:
 		add(s, factData, c.dataOfFailover(&plan.Totals, plan.State == planstate.Planned)...)
-		c.addBehind(s, status.FurthestBehind(plan.Topics, plan.RecoveryPoints))
+		c.addBehind(s, status.FurthestBehind(plan.Totals.RecoveryPoint, plan.Topics, plan.RecoveryPoints))
 	case cutover.Promote:
 		add(s, factData, c.dataOfPromote(plan))
 	case cutover.Failback, cutover.Retire:
@@ -99,11 +99,11 @@ func (c *Context) dataOfFailover(totals *cutover.Totals, forecast bool) []string
 	}
 	switch behind := totals.MissingAtLeast - totals.InGaps; {
 	case totals.Missing >= 0 && behind == 0:
-		later += "; it has none so far"
+		later += "; there are none so far"
 	case totals.Missing >= 0:
-		later += "; it has up to " + human.Count(behind) + " so far"
+		later += "; at most " + human.Count(behind) + " so far"
 	case behind > 0:
-		later += "; their number is unknown, and " + human.Plural(behind, "offset") + " were not mirrored when it last responded"
+		later += "; their number is unknown (the last known lag was " + human.Count(behind) + ")"
 	default:
 		later += "; their number is unknown"
 	}
@@ -150,7 +150,7 @@ func (c *Context) strandedOf(plan *cutover.Plan) string {
 	case unknown || stranded > 0 && inexact:
 		return sentence(source + " may have records that were never mirrored to " + target + "; their number is unknown")
 	case stranded > 0:
-		return sentence(source + " has up to " + human.Plural(stranded, "record") + " that " + target + " does not get")
+		return sentence(source + " keeps up to " + human.Plural(stranded, "record") + " that never reached " + target)
 	case plan.Totals.InGaps > 0:
 		return sentence(target + " lacks only the records of " + knownGaps)
 	}
@@ -158,7 +158,7 @@ func (c *Context) strandedOf(plan *cutover.Plan) string {
 }
 
 func topicsOfPlan(plan *cutover.Plan) string {
-	text := topicCount(plan.Totals.Topics, plan.Totals.Partitions)
+	text := topicCount(len(plan.Topics), plan.Totals.Partitions)
 	if len(plan.Topics) > 0 {
 		text += ": " + firstNames(plan.Topics, maxTopics)
 	}
@@ -178,7 +178,7 @@ func topicsOfPlan(plan *cutover.Plan) string {
 }
 
 // addDeletions says which topics a plan deletes, and which records exist only there.
-func addDeletions(s *status.Summary, plan *cutover.Plan) {
+func (c *Context) addDeletions(s *status.Summary, plan *cutover.Plan) {
 	standby := cluster(plan.Standby())
 	active := cluster(plan.Source)
 	if plan.Standby() == plan.Source {
@@ -209,8 +209,12 @@ func addDeletions(s *status.Summary, plan *cutover.Plan) {
 	switch {
 	case plan.Compared && records == 0:
 		add(s, "Lost", "no record")
-	case plan.Compared:
-		add(s, "Lost", unique+", unless an export has them")
+	case plan.Compared && c.ExportFile != "":
+		add(s, "Export", c.ExportFile+": "+unique)
+	case plan.Compared && plan.State == planstate.Planned:
+		add(s, "Lost", unique)
+	case plan.Compared: // the server does not know of an export
+		add(s, "Lost", unique+", unless they were exported")
 	case plan.State == planstate.Planned:
 		add(s, "Lost", "unknown, because the records have not been compared")
 	default:
@@ -235,7 +239,9 @@ func addClients(s *status.Summary, plan *cutover.Plan) {
 	} else {
 		text += " (" + strings.Join(outcomes, ", ") + ")"
 	}
-	if plan.ClientsPausedSeconds > 0 {
+	if plan.ClientsPausedSeconds < 0 {
+		text += ", paused for an unknown time"
+	} else if plan.ClientsPausedSeconds > 0 {
 		text += ", paused for " + duration(time.Duration(plan.ClientsPausedSeconds*float64(time.Second)))
 	}
 	add(s, "Clients", text)

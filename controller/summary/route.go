@@ -49,9 +49,7 @@ func OfRoute(verdict *status.Route, c Context) *status.Summary {
 	s := &status.Summary{Headline: Verdict(verdict, c)}
 	problems := problemsOf(verdict.Conditions)
 	for i := range problems {
-		p := &problems[i]
-		p.inHeadline = p.Summary == verdict.Summary && !copiesNothing(verdict)
-		p.Message = withoutCodes(p.Message, verdict.FailoverBlockers)
+		problems[i].Message = withoutCodes(problems[i].Message, verdict.FailoverBlockers)
 	}
 
 	// A route that has no standby topics cannot fail over, so the outage is an ordinary error, such as a wrong address.
@@ -63,7 +61,14 @@ func OfRoute(verdict *status.Route, c Context) *status.Summary {
 		problems = without(problems, expectedInOutage()...)
 	}
 	c.addReadiness(s, verdict, down)
+	if down {
+		c.addAdvice(s)
+	}
 	c.addData(s, verdict, down)
+	if status.Has(verdict.Conditions, status.StrandedUnknown) { // it is normal after a failover
+		add(s, "Left behind", "The number of records that only "+cluster(c.Source)+" has is unknown until it can be read.")
+		problems = without(problems, status.StrandedUnknown)
+	}
 	add(s, factTopics, topicsOf(verdict))
 	if assessed && verdict.Topics > 0 {
 		addGroups(s, verdict.Groups, problems)
@@ -99,9 +104,9 @@ func (c *Context) addReadiness(s *status.Summary, verdict *status.Route, down bo
 	case verdict.Failover == status.NotAssessed:
 		add(s, factFailover, readiness+": this direction has only copy-only topics")
 	case down && verdict.FailoverPossible:
-		add(s, factFailover, readiness+"; it would succeed now.", c.whenToFailOver())
+		add(s, factFailover, readiness+"; it would succeed now")
 	case down:
-		add(s, factFailover, readiness+"; it would be refused now, or would wait.", c.whenToFailOver())
+		add(s, factFailover, readiness+"; it would be refused now, or would wait")
 	default:
 		add(s, factFailover, readiness)
 	}
@@ -208,6 +213,10 @@ func OfReadiness(readiness *cutover.Readiness, c Context) *status.Summary {
 	}
 	add(s, "Readiness", string(readiness.Failover))
 	add(s, factData, c.dataOfFailover(&readiness.Totals, true)...)
+	points := readiness.RecoveryPoints
+	if len(points) == readiness.Totals.Topics { // the readiness does not name the topics whose time is unknown
+		c.addBehind(s, status.FurthestBehind(readiness.Totals.RecoveryPoint, slices.Sorted(maps.Keys(points)), points))
+	}
 	add(s, factTopics, topicCount(readiness.Totals.Topics, readiness.Totals.Partitions))
 	addGroups(s, groupTotals(readiness.Totals.Groups, readiness.Groups), problems)
 	c.setExceptions(s, problems)

@@ -163,5 +163,5 @@ func shorten(text string, limit int) string {
 	if end := strings.LastIndexByte(text, ' '); end > len(text)/2 {
 		text = text[:end]
 	}
-	return text + " …"
+	return strings.TrimSpace(text) + " …"
 }

@@ -1562,7 +1562,7 @@ components:
           description: 'The topics whose recovery points are unknown, or are over a minute earlier than the latest one. Absent if there are none.'
           required: [topics, count, others]
           properties:
-            topics: {type: array, description: At most three., items: {type: string}}
+            topics: {type: array, description: At most three. Empty if selected topics may have no copy., items: {type: string}}
             count: {type: integer}
             others: {type: string, format: date-time, description: The recovery point of the other topics.}
         delivery: {type: string, enum: [exactly-once, at-least-once], description: 'at-least-once if any partition has that mode. Absent if no partition has a worker.'}

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
@@ -74,7 +75,7 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 		defer c.Close()
 		given := newGivenFlags(cmd)
 		err = run(cmd.Context(), c.Completing(given.addTo), args)
-		err = showRefusal(cmd.ErrOrStderr(), err)
+		err = showRefusal(cmd.ErrOrStderr(), err, wantsReasons(cmd), summary.Context{})
 		return withExitCode(cmd.Context(), given.addToError(err))
 	}
 }

@@ -14,12 +14,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -56,11 +58,14 @@ type cutoverCommand struct {
 	timeout    time.Duration
 	reportFile string
 	exportFile string
+	details    bool
 	out        output
 	stdout     io.Writer
 	stderr     io.Writer
 
-	acceptedGaps bool // the command has accepted exported gaps
+	clusters     summary.Context          // has the names of the clusters once a plan has shown them
+	complete     func(line string) string // adds the flags of the operator to a command
+	acceptedGaps bool                     // the command has accepted exported gaps
 }
 
 func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
@@ -81,7 +86,8 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 			return err
 		}
 		command.route = mirror.Route
-		return command.run(ctx, mirror.Completing(command.addOwnFlags))
+		mirror = mirror.Completing(command.addOwnFlags)
+		return command.run(ctx, mirror)
 	})
 
 	command.out.flag(cmd)
@@ -124,6 +130,7 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	set.DurationVar(&command.timeout, "timeout", cmdline.DefaultTimeout, "how long to wait for the clients and the mirror")
 	set.StringSliceVar(&command.acceptFlag, "accept", nil, "continue despite these risks, as `RISK,...`")
 	set.BoolVar(&command.request.DryRun, "dry-run", false, "print the plan and change nothing")
+	detailsFlag(set, &command.details)
 	set.StringVar(&command.reportFile, "report", "", "also save the report to `FILE`, as JSON")
 	cmd.SetUsageTemplate(cmd.UsageTemplate() + risksHelp())
 	return cmd
@@ -170,6 +177,7 @@ func concernsRecords(risk status.Risk) bool {
 }
 
 func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
+	c.complete = mirror.Complete
 	list, err := retryUnavailable(ctx, c.stderr, func() (api.RouteList, error) { return selectedRoutes(ctx, mirror) })
 	if err != nil {
 		return err
@@ -182,6 +190,9 @@ func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
 
 	if len(list.Routes) > 0 && !severalRoutes(&list) { // otherwise the server responds with the names of the routes
 		mirror = mirror.ForRoute(list.Routes[0].Name)
+	}
+	if len(list.Routes) == 1 && list.Routes[0].Target == c.request.To { // a refusal has no plan that names the clusters
+		c.clusters = summary.Context{Source: list.Routes[0].Source, Target: c.request.To}
 	}
 	if c.request.DryRun {
 		return c.dryRun(ctx, mirror)
@@ -239,7 +250,7 @@ func (c *cutoverCommand) pinDestination(ctx context.Context, mirror *client.Clie
 	}
 
 	if hasFinding(plan.Blockers, status.DestinationRequired) {
-		printFindings(c.stderr, "blocker", plan.Blockers)
+		c.printBlockers(plan.Blockers)
 		return refusedBecause(plan.Blockers)
 	}
 	c.request.To = plan.To
@@ -250,7 +261,7 @@ func (c *cutoverCommand) pinDestination(ctx context.Context, mirror *client.Clie
 func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, shown bool) error {
 	plan, err := c.start(ctx, mirror, false)
 	if rejected, ok := errors.AsType[*client.Error](err); ok {
-		return c.withAcceptingCommand(showRefusal(c.stderr, err), rejected.Blockers)
+		return c.withAcceptingCommand(showRefusal(c.stderr, err, c.wantsReasons(), c.clusters), rejected.Blockers)
 	}
 	if err != nil {
 		return err
@@ -260,16 +271,20 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 		fmt.Fprintln(c.stderr, c.joinedText(&plan, time.Now()))
 	}
 	if !plan.State.Finished() {
-		if !shown {
-			c.showPlan(&plan)
+		if !shown && c.wantsReasons() { // the report has the summary
+			c.showFindings(&plan)
 		}
 		if plan, err = c.follow(ctx, directionOf(mirror, &plan), &plan); err != nil {
 			return err
 		}
 	}
 
-	plan.Unchanged = plan.Unchanged && !c.acceptedGaps
-	report := cutoverReport{Plan: plan}
+	exported := c.exportFile != "" && c.request.Discard != nil
+	if exported || plan.Unchanged && c.acceptedGaps {
+		plan.Unchanged = plan.Unchanged && !c.acceptedGaps
+		c.summarize(&plan)
+	}
+	report := c.newReport(&plan)
 	reportErr := c.report(&report) // also for a plan that has ended early
 	return errors.Join(c.withAcceptingCommand(c.outcome(&report.Plan), plan.Blockers), reportErr)
 }
@@ -299,9 +314,8 @@ func (c *cutoverCommand) withAcceptingCommand(err error, blockers []finding.Find
 		if !blockers[i].Acceptable {
 			return err
 		}
-		command = command.Accepting(string(blockers[i].Risk))
-		if blockers[i].Code == status.GroupBypassesGateway { // no gateway can make such a member release its partitions
-			command = command.Accepting(string(status.GroupKeepsPartitions.Risk()))
+		for _, risk := range summary.RisksToAccept(&blockers[i]) {
+			command = command.Accepting(string(risk))
 		}
 	}
 	return fmt.Errorf("%w; to accept these risks, run `%s`", err, c.addReportFlag(command.String()))
@@ -349,15 +363,15 @@ func (c *cutoverCommand) outcome(p *cutover.Plan) error {
 		return fmt.Errorf("the %s is not finished for %s after its timeout, and continues on the server; see `causeway cutovers describe %s`",
 			p.Kind, human.FirstNames(p.Remaining), p.ID)
 	case p.State != planstate.Done:
-		return fmt.Errorf("%s: %s", p.Kind, briefReason(p))
+		return fmt.Errorf("%s: %s", p.Kind, c.briefReason(p))
 	case c.request.Kind == cutover.Promote && p.Totals.Missing != p.Totals.InGaps && !p.Unchanged:
 		return fmt.Errorf("the topics are promoted, but %s", missingRecordsText(p))
 	}
 	return nil
 }
 
-// briefReason returns why a plan has ended early. It names the blockers only by their codes, because the report has their texts.
-func briefReason(plan *cutover.Plan) string {
+// briefReason returns why a plan has ended early. It only names the blockers, because the report has their texts.
+func (c *cutoverCommand) briefReason(plan *cutover.Plan) string {
 	if len(plan.Blockers) == 0 {
 		return plan.Reason
 	}
@@ -365,8 +379,32 @@ func briefReason(plan *cutover.Plan) string {
 	for i := range plan.Blockers {
 		codes = append(codes, plan.Blockers[i].Code)
 	}
-	texts := strings.TrimSuffix(finding.Messages(plan.Blockers), ".")
-	return strings.Replace(plan.Reason, texts, "blocked by "+joinCodes(slices.Compact(codes)), 1)
+	blocked := "blocked by " + causeNames(codes, c.wantsReasons())
+	if !c.wantsReasons() { // the summary says what has changed
+		return strings.ReplaceAll(string(plan.State), "_", " ") + ": " + blocked
+	}
+	return strings.Replace(plan.Reason, strings.TrimSuffix(finding.Messages(plan.Blockers), "."), blocked, 1)
+}
+
+// wantsReasons is like the function with that name.
+func (c *cutoverCommand) wantsReasons() bool { return c.details || c.out != "table" }
+
+func (c *cutoverCommand) printBlockers(blockers []finding.Finding) {
+	printBlockers(c.stderr, blockers, c.wantsReasons(), c.clusters)
+}
+
+func (c *cutoverCommand) newReport(plan *cutover.Plan) cutoverReport {
+	return cutoverReport{Plan: *plan, details: c.details, complete: c.complete}
+}
+
+// summarize replaces the summary of a plan that the command has changed.
+func (c *cutoverCommand) summarize(plan *cutover.Plan) {
+	plan.Summary = summary.OfPlan(plan, summary.Outlook{}, summary.Context{Now: time.Now(), Route: c.route, ExportFile: c.exportFile})
+	for i := range plan.Summary.Next {
+		if next := &plan.Summary.Next[i]; next.Command != "" {
+			next.Command = c.complete(next.Command)
+		}
+	}
 }
 
 func hasStatus(err error, code int) bool {
@@ -408,7 +446,11 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 	found.objects = true
 	found.several = true
 	errs := []error{found.finish(c.stderr), c.out.print(c.stdout, found, func(t *table) {
-		found.rows(t, sections(func(t *table, r *cutoverReport) { r.rows(t) }))
+		if c.details {
+			found.rows(t, sections(func(t *table, r *cutoverReport) { r.rows(t) }))
+		} else {
+			routeSummaryRows(t, summariesOfAll(found.items))
+		}
 	})}
 	for i := range found.items {
 		if err := found.items[i].item.refusal(c.out, c.stderr); err != nil {
@@ -416,6 +458,22 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// summariesOfAll returns the summaries of some dry runs. Those that would not succeed are first.
+func summariesOfAll(reports []routed[cutoverReport]) []routeSummary {
+	var blocked, others []routeSummary
+	for i := range reports {
+		report := &reports[i].item
+		lines := report.summaryLines()
+		lines[0] = "Route " + reports[i].route + ": " + lines[0]
+		if refusing, waiting := report.Obstacles(); len(refusing)+len(waiting) > 0 {
+			blocked = append(blocked, routeSummary{lines: lines, brief: lines[0]})
+		} else {
+			others = append(others, routeSummary{lines: lines, brief: lines[0]})
+		}
+	}
+	return slices.Concat(blocked, others)
 }
 
 // keepRoutesToFailOver reduces a list to the directions that mirror to the cluster of --to. Without --to, it
@@ -477,7 +535,7 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (c
 		return cutoverReport{}, err
 	}
 
-	report := cutoverReport{Plan: plan}
+	report := c.newReport(&plan)
 	exported := func(f finding.Finding) bool {
 		deleted := c.exportFile != "" && plan.Rebuilds() && concernsRecords(f.Code.Risk())
 		return f.Acceptable && (deleted || c.acceptsExported(f.Code))
@@ -493,9 +551,13 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (c
 		}
 	}
 	report.Blockers = slices.DeleteFunc(report.Blockers, exported)
+	if c.exportFile != "" && plan.State == planstate.Planned {
+		c.summarize(&report.Plan)
+	}
 
 	plansFailover := plan.Kind == cutover.Failover && plan.State == planstate.Planned && len(plan.Steps) > 0
-	if !c.request.DryRun || !plansFailover {
+	onlySummary := !c.wantsReasons() && c.reportFile == ""
+	if !c.request.DryRun || !plansFailover || onlySummary {
 		return report, nil
 	}
 	readiness, err := directionOf(mirror, &plan).Readiness(ctx, plan.Patterns)
@@ -509,7 +571,8 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (c
 // completeDryRun repeats a dry run until the server has compared the records of a rebuild. Each request waits for a while.
 // Before an export, it also waits until the stranded tails can be read.
 func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Client) (cutover.Plan, error) {
-	progress := stepProgress{w: c.stderr}
+	progress := newWaitLine(c.stderr, time.Now())
+	defer progress.clear()
 	for deadline := time.Now().Add(c.timeout); ; {
 		plan, err := c.start(ctx, mirror, true)
 		if err != nil || plan.State != planstate.Planned {
@@ -523,11 +586,11 @@ func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Clie
 		refused := slices.ContainsFunc(plan.Blockers, func(f finding.Finding) bool { return !concernsRecords(f.Code.Risk()) })
 		switch {
 		case comparing >= 0:
-			progress.note(plan.Warnings[comparing].Message, time.Now())
+			progress.show("comparing the records of the clusters: "+plan.Warnings[comparing].Message, time.Time{}, time.Now())
 		case unreadable < 0 || refused || c.exportFile == "" || c.request.DryRun || time.Now().After(deadline):
 			return plan, nil
 		default:
-			progress.note("waiting before the export: "+plan.Warnings[unreadable].Condition.String(), time.Now())
+			progress.report("waiting before the export: "+plan.Warnings[unreadable].Condition.String(), time.Now())
 			backoff.Sleep(ctx, exportPoll) // the next request reports the end of ctx
 		}
 	}
@@ -564,7 +627,7 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 		if !hasFinding(plan.Blockers, status.TopicRebuilt) {
 			_, err = c.exportStranded(ctx, mirror, plan)
 		}
-		printFindings(c.stderr, "blocker", plan.Blockers)
+		c.printBlockers(plan.Blockers)
 		return false, errors.Join(c.withAcceptingCommand(refusedBecause(plan.Blockers), plan.Blockers), err)
 	}
 
@@ -686,14 +749,26 @@ func strandedGaps(ctx context.Context, mirror *client.Client, plan *cutover.Plan
 	})
 }
 
+// showPlan prints what the operator is asked to confirm.
 func (c *cutoverCommand) showPlan(plan *cutover.Plan) {
+	report := c.newReport(plan)
+	report.details = c.wantsReasons()
+	if plan.Summary != nil && plan.State == planstate.Planned {
+		report.Summary = new(*plan.Summary)
+		report.Summary.Next = nil // this command starts the plan
+	}
+
+	t := newTable(c.stderr)
+	report.rows(t)
+	t.row("")
+	_ = t.flush() // a failed write to stderr cannot be reported
+}
+
+// showFindings prints the decisions and the warnings of a plan that has just started.
+func (c *cutoverCommand) showFindings(plan *cutover.Plan) {
 	t := newTable(c.stderr)
 	decisionRows(t, plan)
-	moveRows(t, plan.Clients)
-	planSummary(t, plan)
-	planSteps(t, plan)
 	findingRows(t, "warning", plan.Warnings)
-	t.row("")
 	_ = t.flush() // a failed write to stderr cannot be reported
 }
 
@@ -701,26 +776,31 @@ func (c *cutoverCommand) showPlan(plan *cutover.Plan) {
 func (c *cutoverCommand) start(ctx context.Context, mirror *client.Client, dryRun bool) (cutover.Plan, error) {
 	request := c.request
 	request.DryRun = dryRun
-	return retryUnavailable(ctx, c.stderr, func() (cutover.Plan, error) { return mirror.StartCutover(ctx, request) })
+	plan, err := retryUnavailable(ctx, c.stderr, func() (cutover.Plan, error) { return mirror.StartCutover(ctx, request) })
+	if err == nil {
+		c.clusters = summary.Context{Source: plan.Source, Target: plan.Target}
+	}
+	return plan, err
 }
 
 // retryUnavailable repeats a request during a leader change. The reason for the wait is printed, because no leader is elected
 // while the state is unavailable.
 func retryUnavailable[T any](ctx context.Context, stderr io.Writer, send func() (T, error)) (T, error) {
-	progress := stepProgress{w: stderr}
+	progress := newWaitLine(stderr, time.Now())
 	for deadline := time.Now().Add(leaderChangeTimeout); ; {
 		response, err := send()
 		if !hasStatus(err, http.StatusServiceUnavailable) || time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause) {
 			return response, err
 		}
-		progress.note("retrying: "+err.Error(), time.Now())
+		progress.report("retrying: "+err.Error(), time.Now())
 	}
 }
 
 // follow prints the progress of a plan until it has finished or is overdue, and returns its report.
 func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, started *cutover.Plan) (cutover.Plan, error) {
-	progress := stepProgress{w: c.stderr}
-	progress.show(started, time.Now())
+	progress := planProgress{waitLine: newWaitLine(c.stderr, time.Now()), details: c.details}
+	defer progress.clear()
+	progress.update(started, time.Now())
 
 	deadline := started.Deadline
 	for responded := time.Now(); backoff.Sleep(ctx, cutoverPoll); {
@@ -732,7 +812,7 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 		if err == nil {
 			responded = time.Now()
 			deadline = plan.Deadline // a repeated command can change it
-			progress.show(&plan, responded)
+			progress.update(&plan, responded)
 			if plan.State.Finished() || overdue {
 				return plan, nil
 			}
@@ -746,10 +826,11 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 			return plan, fmt.Errorf("failed to read the progress of %s %s, which may still be running; see `causeway cutovers list`: %w", started.Kind, started.ID, err)
 		}
 		if ctx.Err() == nil {
-			progress.note("retrying: "+err.Error(), time.Now())
+			progress.report("retrying: "+err.Error(), time.Now())
 		}
 	}
 
+	progress.clear()
 	cancel := cmdline.Scope{Route: c.route}.Line("cutovers cancel " + started.ID)
 	fmt.Fprintf(c.stderr, "The %s continues on the server. Follow it with `%s`, or stop it with `%s`.\n",
 		started.Kind, mirror.Complete("causeway cutovers list"), mirror.Complete(cancel))
@@ -807,20 +888,22 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 			t.row("ROUTE", "ID", "KIND", t.colorize("STATE"), "STARTED", "TOPICS")
 			for i := range plans {
 				p := &plans[i].item
-				t.row(plans[i].route, p.ID, string(p.Kind), t.colorize(string(p.State)), p.Started.Local().Format(time.DateTime),
+				t.row(plans[i].route, p.ID, string(p.Kind), t.colorize(string(p.State)), human.Time(p.Started),
 					human.FirstNames(p.Topics))
 			}
 		},
 	}
 
-	describe := routeQuery[cutover.Plan]{
+	var details bool
+	describe := routeQuery[cutoverReport]{
 		use:   "describe ID",
 		short: "Show the progress or the report of a cutover",
-		get: func(ctx context.Context, c *client.Client, args []string) ([]cutover.Plan, error) {
+		flags: func(set *pflag.FlagSet) { detailsFlag(set, &details) },
+		get: func(ctx context.Context, c *client.Client, args []string) ([]cutoverReport, error) {
 			plan, err := c.Cutover(ctx, args[0])
-			return []cutover.Plan{plan}, err
+			return []cutoverReport{{Plan: plan, details: details, complete: c.Complete}}, err
 		},
-		object: func(t *table, plan *cutover.Plan) { (&cutoverReport{Plan: *plan}).rows(t) },
+		object: func(t *table, report *cutoverReport) { report.rows(t) },
 	}
 
 	cancel := mutation{

@@ -28,6 +28,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -187,7 +188,7 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, stdout, string(saved))
 	require.Contains(t, stdout, `"state": "done"`)
-	require.Contains(t, stderr, "Drain")
+	require.NotContains(t, stderr, "Drain", "the steps need --details")
 }
 
 func TestCutoverFollowsItsPlanAfterItsDirectionWasRemoved(t *testing.T) {
@@ -253,13 +254,14 @@ func TestFailoverDryRunFailsOnlyForABlockerOtherThanAReachableSource(t *testing.
 	require.Empty(t, f.requests())
 }
 
-func TestReadinessShowsTheAgeOfTheInventoryDuringAnOutage(t *testing.T) {
+func TestDetailsShowTheAgeOfTheInventoryDuringAnOutage(t *testing.T) {
 	t.Parallel()
-	now := time.Now()
+	read := time.Now().Add(-5 * time.Minute)
 	for _, reachable := range []bool{false, true} {
 		var rows table
-		readinessRows(&rows, &cutover.Readiness{At: now, InventoryReadAt: now.Add(-5 * time.Minute), SourceReachable: reachable}, nil)
-		require.Equal(t, !reachable, strings.Contains(fmt.Sprint(rows), "5 min ago"))
+		report := cutoverReport{Readiness: &cutover.Readiness{InventoryReadAt: read, SourceReachable: reachable}}
+		report.detailRows(&rows)
+		require.Equal(t, !reachable, strings.Contains(fmt.Sprint(rows), human.Time(read)))
 	}
 }
 
@@ -357,7 +359,7 @@ func TestCutoverNeedsConfirmationOnATerminal(t *testing.T) {
 		err := c.run(t.Context(), mirror)
 		require.Equal(t, row.starts, err == nil, "%+v: %v", row, err)
 		require.Equal(t, row.starts, len(f.requests()) == 1, "%+v", row)
-		require.Contains(t, shown.String(), "orders")
+		require.Equal(t, !row.yes, strings.Contains(shown.String(), "orders"), "the plan precedes the question")
 	}
 }
 
@@ -511,10 +513,12 @@ func TestDryRunPrintsAFindingOnce(t *testing.T) {
 		{Plan: cutover.Plan{State: planstate.Planned, Warnings: found}, Readiness: &cutover.Readiness{Problems: []status.Condition{group}}},
 		{Plan: cutover.Plan{State: planstate.Planned, Blockers: found}},
 	} {
-		var shown strings.Builder
-		require.NoError(t, new(output("table")).print(&shown, r, r.rows))
-		fmt.Fprintln(&shown, r.refusal("table", io.Discard))
-		require.Equal(t, 1, strings.Count(shown.String(), string(group.Code)), shown.String())
+		for _, r.details = range []bool{false, true} {
+			var shown strings.Builder
+			require.NoError(t, new(output("table")).print(&shown, r, r.rows))
+			fmt.Fprintln(&shown, r.refusal("table", io.Discard))
+			require.Equal(t, 1, strings.Count(shown.String(), string(group.Code)), shown.String())
+		}
 	}
 }
 
@@ -543,11 +547,11 @@ func TestCutoverOutput(t *testing.T) {
 		p.Clients = []clientswitch.Move{{Client: clientswitch.Client{ClientID: "shop"}, Outcome: "needs_restart"}}
 		p.Next = "Start the clients."
 	}}
-	run(withClients, "promote --dry-run", "promote", "promote --yes")
+	run(withClients, "promote --dry-run", "promote", "promote --yes --details")
 	require.Len(t, withClients.requests(), 1)
 
 	run(&fakeCutovers{blockers: blocker(status.GroupActive.OfRoute(""))}, "promote --dry-run")
-	run(&fakeCutovers{blockers: blocker(status.SourceReachable.OfRoute(""))}, "failover --dry-run")
+	run(&fakeCutovers{blockers: blocker(status.SourceReachable.OfRoute(""))}, "failover --dry-run", "failover --dry-run --details")
 	timedOut := &fakeCutovers{result: planstate.TimedOut, blockers: blocker(status.SourceStillWritten.OfRoute("orders/3"))}
 	timedOut.change = func(_ string, p *cutover.Plan) { p.Reason = "the reason of the plan" }
 	run(timedOut, "promote --yes")
@@ -557,7 +561,7 @@ func TestCutoverOutput(t *testing.T) {
 	found.AddGroup(finding.Of(status.GroupNotHandedOff), "queue", "")
 	found.Add(finding.Of(status.NotPromoted), "")
 	inPromote := finding.Context{Policy: finding.Policy{Procedure: status.InPromote}}
-	run(&fakeCutovers{refuses: true, blockers: found.List(inPromote, finding.Refuses, finding.Fails)}, "promote", "promote --yes")
+	run(&fakeCutovers{refuses: true, blockers: found.List(inPromote, finding.Refuses, finding.Fails)}, "promote", "promote --yes --details")
 }
 
 func TestRefusalWithJSONOutputPrintsOnlyToStderr(t *testing.T) {

@@ -3,9 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -113,17 +111,4 @@ func moveRows(t *table, moves []clientswitch.Move) {
 			t.colorize(m.Outcome), cmp.Or(m.Detail, "-"))
 	}
 	t.row("")
-}
-
-// outcomeCounts returns a text such as "continues: 3, needs_restart: 1".
-func outcomeCounts(moves []clientswitch.Move) string {
-	counts := map[string]int{}
-	for i := range moves {
-		counts[moves[i].Outcome]++
-	}
-	outcomes := slices.Sorted(maps.Keys(counts))
-	for i, outcome := range outcomes {
-		outcomes[i] += ": " + human.Count(counts[outcome])
-	}
-	return cmp.Or(strings.Join(outcomes, ", "), "not reported")
 }

@@ -52,16 +52,18 @@ func newGroupsList(stderr io.Writer) *cobra.Command {
 			}
 			return client.All[groupsync.Group](ctx, c, "/api/v1/groups", url.Values{"filter": {filter}})
 		},
-		table: func(t *table, groups []routed[groupsync.Group]) {
-			t.row("ROUTE", "GROUP", t.colorize("STATE"), "TOPICS", "PARTITIONS", "EXACT", "EFFECT", "LAST-SYNC", "REASON")
-			for i := range groups {
-				g := &groups[i].item
-				t.row(groups[i].route, g.Group, t.colorize(string(g.State)), strings.Join(g.Topics, ","),
-					human.Count(g.PartitionCount), human.Count(g.ExactCount),
-					g.Describe(), sinceSync(g.LastSync), g.Reason)
-			}
-		},
+		table: groupListRows,
 	}.command()
+}
+
+func groupListRows(t *table, groups []routed[groupsync.Group]) {
+	t.row("ROUTE", "GROUP", t.colorize("STATE"), "TOPICS", "PARTITIONS", "EXACT", "EFFECT", "LAST-SYNC", "REASON")
+	for i := range groups {
+		g := &groups[i].item
+		t.row(groups[i].route, g.Group, t.colorize(string(g.State)), strings.Join(g.Topics, ","),
+			human.Count(g.PartitionCount), human.Count(g.ExactCount),
+			g.Describe(), sinceSync(g.LastSync), g.Reason)
+	}
 }
 
 func newGroupsDescribe() *cobra.Command {

@@ -54,6 +54,10 @@ causeway events:
     causeway events --follow
 causeway status:
   text: |
+    The summary says whether a failover would succeed, up to what time the target has every record, and what the consumer
+    groups would repeat. It then lists the most important conditions. `--details` has all conditions with their reasons,
+    and every topic, partition and group.
+
     The exit code is 0 if every selected route is healthy. Lag and failover readiness do not affect health. The code is 1
     if a route is not healthy or the view is partial, and 2 if the API gives no verdict.
   examples: causeway status --watch
@@ -178,13 +182,13 @@ causeway cutovers cancel:
   examples: causeway cutovers cancel ID
 causeway cutovers describe:
   text: |
-    The columns of the report name the clusters:
+    The command prints a summary. With `--details`, it also prints tables, whose columns name the clusters:
 
     - `CUTOVER-OFFSET` is the offset after the last mirrored record, on each cluster.
-    - `ONLY ON` counts the later source offsets, including transaction markers. A dash means unknown.
+    - `ONLY ON` counts the later source offsets, including transaction markers.
     - `RESUMES ON` is a group's offset on the target, and `EFFECT` says what the group skips or repeats.
     - `OUTCOME` says what happens to a client of a gateway.
-  examples: causeway cutovers describe ID
+  examples: causeway cutovers describe ID --details
 causeway cutovers list:
   examples: causeway cutovers list
 causeway cutovers retire:
@@ -203,9 +207,9 @@ causeway failback:
   text: |
     The command waits until the producers on the old source have stopped, and gives up after `--timeout`.
 
-    The plan says for each topic whether it continues at its cutover offsets, or is rebuilt because its keys or offsets
-    would differ. A rebuild deletes the topic on the old source, and needs `--accept topic_rebuilt`. Records that exist
-    only there block it until you export or accept them.
+    A topic continues at its cutover offsets, or is rebuilt because its keys or offsets would differ; `--details` has the
+    reason for each topic. A rebuild deletes the topic on the old source, and needs `--accept topic_rebuilt`. Records that
+    exist only there block it until you export or accept them.
   examples: |
     causeway failback --dry-run
     causeway failback --export-stranded stranded.jsonl --accept stranded_records,topic_rebuilt

@@ -100,7 +100,7 @@ func TestReadCommands(t *testing.T) {
 
 		// The tests of package api cover the other fields.
 		for form, want := range map[string][]string{
-			"json": {`"role": "controller"`, `"recent_events": [`, `"mirroring": 3`},
+			"json": {`"role": "controller"`, `"headline": "`, `"mirroring": 3`},
 			"yaml": {"healthy: true\n", "role: controller\n", "lag_records: 12\n"},
 		} {
 			_, stdout, _ := command(withServer(t.Context(), server), "status", "-o", form)
@@ -209,7 +209,7 @@ func TestAPartialViewIsMarked(t *testing.T) {
 	base, _, mirror := serveAPI(t, 1)
 	mirror.conditions = []status.Condition{status.WorkerView.OfRoute("")}
 	at := "--api=" + base
-	require.Contains(t, exits(t, exitFailure, "status", at), status.WorkerView)
+	require.Contains(t, exits(t, exitFailure, "status --details", at), status.WorkerView)
 	require.Contains(t, exits(t, exitFailure, "status --route default", at), "partial")
 	exits(t, exitFailure, "offsets export", at)
 	for _, line := range []string{"wait", "wait --route default", "wait --topic orders"} {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -57,5 +58,5 @@ func TestFileWithoutAListenAddressKeepsTheAddressOfTheEnvironment(t *testing.T) 
 func TestHeadlineOfARouteWithSomeHaltedPartitions(t *testing.T) {
 	t.Parallel()
 	r := &status.Route{State: status.StateDegraded, Summary: status.ACLMissing.Entry().Summary}
-	testkit.NewTranscript(t).Add("a missing ACL", headline(r))
+	testkit.NewTranscript(t).Add("a missing ACL", summary.Verdict(r, summary.Context{}))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/term"
 
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/printable"
@@ -205,7 +206,8 @@ func (p *progress) line(routes []status.Route, now time.Time) string {
 		total.LagRecords = -1
 		caughtUp = false
 	}
-	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", headline(shown), human.Plural(partitions, "partition"),
+	verdict := summary.Verdict(shown, summary.Context{})
+	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", verdict, human.Plural(partitions, "partition"),
 		countText(total.LagRecords), compactNumber(total.RecordsPerSecond), human.Throughput(total.BytesPerSecond))
 	if len(routes) > 1 && shown.Summary != "" {
 		text = "route " + shown.Name + ": " + text

@@ -7,21 +7,19 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
-
-const recentEvents = 5
 
 // exitUnanswered is the exit code of `status` if it has no verdict. A script can then distinguish an unhealthy route from
 // a wrong address.
@@ -30,18 +28,31 @@ const exitUnanswered = 2
 // errUnhealthy means that `status` has printed a verdict that is not good.
 var errUnhealthy = errors.New("not healthy")
 
-// statusView is the output of `status`: the selected routes with their verdicts, and their most recent events.
+// statusView is the output of `status`: the selected routes with their verdicts.
 type statusView struct {
 	api.RouteList
 
-	RecentEvents []routed[events.Counted] `json:"recent_events"`
+	// Details has an entry for each route, with --details.
+	Details []routeDetails `json:"details,omitempty"`
+}
+
+// routeDetails has the lists of one direction. A list that cannot be read is missing, and Problem says why.
+type routeDetails struct {
+	Topics     []api.Topic        `json:"topics,omitempty"`
+	Partitions []status.Partition `json:"partitions,omitempty"`
+	Groups     []groupsync.Group  `json:"groups,omitempty"`
+	Problem    string             `json:"problem,omitempty"`
 }
 
 func newStatus() *cobra.Command {
+	var details bool
 	cmd := query[*statusView]{
-		use:     "status",
-		short:   "Show the health and the failover readiness of all routes",
-		get:     getStatus,
+		use:   "status",
+		short: "Show the health and the failover readiness of all routes",
+		flags: func(set *pflag.FlagSet) { detailsFlag(set, &details) },
+		get: func(ctx context.Context, c *client.Client, _ []string) (*statusView, error) {
+			return getStatus(ctx, c, details)
+		},
 		table:   statusRows,
 		verdict: (*statusView).verdict,
 	}.command()
@@ -57,21 +68,36 @@ func newStatus() *cobra.Command {
 	return coversAllRoutes(cmd)
 }
 
-func getStatus(ctx context.Context, c *client.Client, _ []string) (*statusView, error) {
+func getStatus(ctx context.Context, c *client.Client, details bool) (*statusView, error) {
 	list, err := selectedRoutes(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	// The events are optional. A route that cannot list them has the reason in its status.
+
+	view := &statusView{RouteList: list}
+	for i := 0; details && i < len(list.Routes); i++ {
+		view.Details = append(view.Details, getDetails(ctx, c.ForDirection(list.Routes[i].ID()), &list.Routes[i].Status.Route))
+	}
+	return view, nil
+}
+
+// getDetails does not fail, because a route that cannot list its partitions has the reason in its status.
+func getDetails(ctx context.Context, c *client.Client, verdict *status.Route) (details routeDetails) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	newest, _ := readEach(c, &list, func(c *client.Client) ([]events.Counted, error) {
-		var page api.List[events.Counted]
-		err := c.Get(ctx, eventsPath, url.Values{"sort": {"-id"}, "limit": {strconv.Itoa(recentEvents)}}, &page)
-		return page.Items, err
-	})
-	sortEvents(newest.items)
-	return &statusView{list, newest.items[max(0, len(newest.items)-recentEvents):]}, nil
+
+	var err error
+	details.Topics, err = client.All[api.Topic](ctx, c, "/api/v1/topics", url.Values{})
+	if err == nil {
+		details.Partitions, err = partitionsOf(ctx, c, "")
+	}
+	if err == nil && verdict.Groups != nil && verdict.Groups.Count > 0 {
+		details.Groups, err = client.All[groupsync.Group](ctx, c, "/api/v1/groups", url.Values{})
+	}
+	if err != nil {
+		details.Problem = err.Error()
+	}
+	return details
 }
 
 // verdict returns nil if the API reports that all routes are healthy. The verdict on a part of a route is not enough.
@@ -95,142 +121,131 @@ func (v *statusView) verdict() error {
 
 // statusRows shows the unhealthy routes first, so that the first line of the output names a problem if there is one.
 func statusRows(out *table, view *statusView) {
-	for _, healthy := range []bool{false, true} {
-		for i := range view.Routes {
-			if view.Routes[i].Status.Route.Healthy == healthy {
-				verdictRows(out, &view.Routes[i])
-				out.row("")
-			}
-		}
+	order := make([]int, len(view.Routes))
+	for i := range order {
+		order[i] = i
 	}
+	slices.SortStableFunc(order, func(a, b int) int {
+		return cmp.Compare(urgency(&view.Routes[b].Status.Route), urgency(&view.Routes[a].Status.Route))
+	})
 
-	if len(view.Routes) > 0 {
+	if len(view.Details) > 0 {
+		for _, i := range order {
+			verdictRows(out, &view.Routes[i])
+			detailRows(out, &view.Details[i])
+			out.row("")
+		}
 		process := &view.Routes[0].Status
 		out.row("process",
-			fmt.Sprintf("%s %s, version %s, up for %s",
-				process.Role, process.ID, process.Version, seconds(process.UptimeSeconds)))
+			fmt.Sprintf("%s %s, version %s, up for %s", process.Role, process.ID, process.Version, seconds(process.UptimeSeconds)))
+		return
 	}
 
-	for i := range view.RecentEvents {
-		e := &view.RecentEvents[i].item
-		out.row("event",
-			e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
+	const maxInFull = 2 // the directions of one route
+	summaries := make([]routeSummary, len(order))
+	for at, i := range order {
+		info := &view.Routes[i]
+		verdict := &info.Status.Route
+		summaries[at].brief = "route " + info.NameWithClusters() + ": " + summaryOf(info).Headline
+		if verdict.Failover != "" {
+			summaries[at].brief += "; failover " + string(verdict.Failover)
+		}
+		if len(order) <= maxInFull || urgency(verdict) > 0 {
+			summaries[at].lines = routeLines(info)
+		}
 	}
+	if len(summaries) == 1 {
+		summaries[0].lines[0] = routeHeadline(out, &view.Routes[0])
+	}
+	routeSummaryRows(out, summaries)
 }
 
-// verdictRows shows what has happened to a route, what to do about it, and the route's totals.
-func verdictRows(out *table, info *api.RouteInfo) {
-	routeStatus := &info.Status.Route
+// urgency is 0 for a route that needs no attention.
+func urgency(verdict *status.Route) int {
+	switch {
+	case !verdict.Healthy:
+		return 2
+	case verdict.Failover == status.NotReady:
+		return 1
+	}
+	return 0
+}
+
+// summaryOf also works with a response that has no summary.
+func summaryOf(info *api.RouteInfo) *status.Summary {
+	if info.Summary != nil {
+		return info.Summary
+	}
+	texts := summary.Context{Now: time.Now(), Route: info.Name, Source: info.Source, Target: info.Target}
+	return summary.OfRoute(&info.Status.Route, texts)
+}
+
+func routeHeadline(out *table, info *api.RouteInfo) string {
 	color := red
-	if routeStatus.Healthy {
+	if info.Status.Route.Healthy {
 		color = green
 	}
-	out.row("route " + info.NameWithClusters() + ": " + out.paint(color, headline(routeStatus)))
-	if routeStatus.Remedy != "" {
-		out.row("remedy", routeStatus.Remedy)
+	return "route " + info.NameWithClusters() + ": " + out.paint(color, summaryOf(info).Headline)
+}
+
+// routeLines returns the summary of a route. It mentions --details only if there is something to look up.
+func routeLines(info *api.RouteInfo) []string {
+	shown := *summaryOf(info)
+	shown.Headline = "route " + info.NameWithClusters() + ": " + shown.Headline
+	if len(shown.Exceptions) == 0 && len(shown.Next) == 0 {
+		return summary.Lines(&shown)
 	}
-	if routeStatus.Failover != "" {
-		out.row("failover", readinessText(routeStatus, info.Target))
+	return summaryLines(&shown, addDetails)
+}
+
+// verdictRows shows the summary of a route, and each of its conditions in full.
+func verdictRows(out *table, info *api.RouteInfo) {
+	verdict := &info.Status.Route
+	out.row(routeHeadline(out, info))
+	out.lines(summaryLines(summaryOf(info), "")[1:])
+
+	out.row("")
+	out.row("partitions", out.colorize(states(verdict.Partitions)))
+	out.row("throughput", rate(verdict.RecordsPerSecond)+", "+human.Throughput(verdict.BytesPerSecond))
+	out.row("workers", countText(int64(info.Status.Workers)))
+	if verdict.Partial {
+		out.row("note", "the view is partial: it covers only the partitions of process "+info.Status.ID)
+	}
+	if verdict.Unreachable != "" && !verdict.FailoverPossible {
+		out.row("failover blockers", joinCodes(verdict.FailoverBlockers))
 	}
 
-	for i := range routeStatus.Conditions {
-		c := &routeStatus.Conditions[i]
+	for i := range verdict.Conditions {
+		c := &verdict.Conditions[i]
 		text := string(c.Code) + ": " + c.String()
 		if len(c.Subjects) > 1 { // the summary and the message are about the first subject
 			text += "; also " + human.FirstNames(c.Subjects[1:])
 		}
 		out.row(string(c.Severity), text)
-	}
-
-	if routeStatus.Partial {
-		out.row("note", "the view is partial: it covers only the partitions of process "+info.Status.ID)
-	}
-	out.row("partitions", out.colorize(states(routeStatus.Partitions)))
-	if routeStatus.Delivery == route.AtLeastOnce {
-		out.row("delivery", "at-least-once: records can be stored twice after a failure")
-	}
-
-	offsetRows(out, &routeStatus.Totals)
-	if !routeStatus.Promoted {
-		out.row("lag", lagText(routeStatus.LagRecords, 0))
-		out.row("recovery point", recoveryPointText(routeStatus.RecoveryPointSeconds))
-	}
-	if routeStatus.HeldBackRecords > 0 {
-		out.row("held back",
-			human.Plural(routeStatus.HeldBackRecords, "record")+" blocked by open transactions on the source")
-	}
-	if routeStatus.SpilledBytes > 0 {
-		out.row("spilled", human.Bytes(routeStatus.SpilledBytes)+" on disk, waiting for the target")
-	}
-	out.row("throughput", rate(routeStatus.RecordsPerSecond)+", "+human.Throughput(routeStatus.BytesPerSecond))
-	out.row("workers", countText(int64(info.Status.Workers)))
-}
-
-// headline returns the verdict on a route in a few words.
-func headline(r *status.Route) string {
-	switch {
-	case strings.HasPrefix(r.Summary, string(r.State)): // such as "paused by an operator"
-		return r.Summary
-	case strings.HasPrefix(r.Summary, string(status.StateHalted)):
-		return string(r.State) + ": some partitions are " + r.Summary
-	case r.Summary != "":
-		return string(r.State) + ": " + r.Summary
-	case r.Partial:
-		return string(r.State) + " in this process"
-	}
-	return "healthy, " + string(r.State)
-}
-
-// readinessText returns the failover readiness with the codes of the conditions that limit it.
-func readinessText(verdict *status.Route, target string) string {
-	var limits []string
-	for i := range verdict.Conditions {
-		if c := &verdict.Conditions[i]; c.Failover != "" {
-			limits = append(limits, string(c.Code))
+		if c.Remedy != "" {
+			out.row("", c.Remedy)
 		}
 	}
-
-	text := string(verdict.Failover)
-	if len(limits) > 0 {
-		text += " (" + strings.Join(slices.Compact(limits), ", ") + ")"
-	}
-	switch {
-	case verdict.Failover == status.NotAssessed:
-		text += ": this direction has only copy-only topics"
-	case verdict.Unreachable == "":
-	case verdict.FailoverPossible:
-		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + " would succeed now"
-	default:
-		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) +
-			withDetail(" would fail now", joinCodes(verdict.FailoverBlockers))
-	}
-	return text
 }
 
-// offsetRows adds the rows of a route that preserves offsets.
-func offsetRows(out *table, totals *status.Totals) {
-	if p := totals.Padding; p != nil {
-		text := fmt.Sprintf("%s of %s offsets", human.Count(p.Offsets-p.RemainingOffsets), human.Count(p.Offsets))
-		if p.SecondsRemaining >= 0 {
-			text += ", about " + seconds(p.SecondsRemaining) + " left"
-		}
-		out.row("padding", text)
+func detailRows(out *table, details *routeDetails) {
+	out.oneRoute = true
+	if topics, _ := asAny(details.Topics, nil); len(topics) > 0 {
+		out.row("")
+		topicRows(out, withRoute(routed[any]{}, topics), false)
 	}
-
-	var counts []string
-	for _, alignment := range []string{"identical", "different", "unknown"} {
-		if n := totals.Offsets[alignment]; n > 0 {
-			counts = append(counts, alignment+" in "+human.Plural(n, "partition"))
-		}
+	if len(details.Partitions) > 0 {
+		out.row("")
+		partitionRows(out, withRoute(routed[status.Partition]{}, details.Partitions))
 	}
-
-	if len(counts) == 0 {
-		return
+	if len(details.Groups) > 0 {
+		out.row("")
+		groupListRows(out, withRoute(routed[groupsync.Group]{}, details.Groups))
 	}
-	if len(counts) > 1 || totals.Offsets["identical"] == 0 {
-		counts[len(counts)-1] += "; `causeway partitions list` shows the reasons"
+	if details.Problem != "" {
+		out.row("")
+		out.row("failed to list the details: " + details.Problem)
 	}
-	out.row("offsets", strings.Join(counts, ", "))
 }
 
 // lagText formats a lag in records, and its age if it has one. -1 means unknown.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -86,12 +87,19 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 	if err := w.validate(); err != nil {
 		return err
 	}
+
+	cause := "waiting for the mirror to catch up"
+	if len(w.patterns.texts) > 0 {
+		cause += " with " + human.FirstNames(w.patterns.texts)
+	}
+	stopShowing := showWait(ctx, w.cmd.ErrOrStderr(), cause, w.deadline)
 	found, err := w.waitForRoutes(ctx, c)
 	var previous error
 	for w.retries(ctx, err) {
 		previous = err
 		found, err = w.waitForRoutes(ctx, c)
 	}
+	stopShowing()
 
 	if client.Retriable(err) && ctx.Err() == nil {
 		// The last attempt can reach the deadline before it finds that a pattern matches nothing.
@@ -251,7 +259,7 @@ func caughtUpRows(t *table, results []routed[caughtUp]) {
 		if r.LagRecords > 0 {
 			text = human.Plural(r.LagRecords, "record") + " behind"
 		}
-		t.row(prefix + cmp.Or(r.Message, text+" the source as of "+r.requested.Format(time.TimeOnly)))
+		t.row(prefix + cmp.Or(r.Message, text+" the source as of "+summary.Clock(r.requested, time.Now())))
 		for _, warning := range r.Warnings {
 			t.row(prefix + "warning: " + warning)
 		}

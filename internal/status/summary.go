@@ -95,9 +95,13 @@ type Behind struct {
 	Others time.Time `json:"others"` // the recovery point of the other topics
 }
 
-// FurthestBehind returns nil unless some topics are behind the latest one. points omits the unknown recovery points.
-func FurthestBehind(topics []string, points map[string]time.Time) *Behind {
-	const tolerance, named = time.Minute, 3
+// behindTolerance is the difference of recovery points from which a topic counts as behind.
+const behindTolerance = time.Minute
+
+// FurthestBehind returns nil unless the recovery point of all topics together is much earlier than that of some. points omits
+// the unknown recovery points. The result names no topic if the cause is a selected topic that has no copy.
+func FurthestBehind(ofAll time.Time, topics []string, points map[string]time.Time) *Behind {
+	const named = 3
 	var latest time.Time
 	for _, point := range points {
 		if point.After(latest) {
@@ -105,15 +109,15 @@ func FurthestBehind(topics []string, points map[string]time.Time) *Behind {
 		}
 	}
 
-	behind := &Behind{Others: latest}
+	behind := &Behind{Topics: []string{}, Others: latest}
 	for _, topic := range topics {
-		if point := points[topic]; point.Before(latest.Add(-tolerance)) {
+		if point := points[topic]; point.Before(latest.Add(-behindTolerance)) {
 			behind.Topics = append(behind.Topics, topic)
 		} else if point.Before(behind.Others) {
 			behind.Others = point
 		}
 	}
-	if len(behind.Topics) == 0 {
+	if len(behind.Topics) == 0 && !ofAll.Before(behind.Others.Add(-behindTolerance)) {
 		return nil
 	}
 
@@ -121,4 +125,22 @@ func FurthestBehind(topics []string, points map[string]time.Time) *Behind {
 	behind.Count = len(behind.Topics)
 	behind.Topics = behind.Topics[:min(named, behind.Count)]
 	return behind
+}
+
+// furthestBehind returns Route.Behind.
+func (s *Status) furthestBehind(now time.Time) *Behind {
+	if now.Sub(s.Route.RecoveryPoint) <= behindTolerance { // the usual case costs nothing for each topic
+		return nil
+	}
+
+	var topics []string
+	points := map[string]time.Time{}
+	for i, p := range s.Partitions {
+		first := i == 0 || p.Topic != s.Partitions[i-1].Topic
+		if first && !p.Promoted() && !Has(p.Conditions, SourceTopicDeleted) {
+			topics = append(topics, p.Topic)
+			points[p.Topic] = s.RecoveryPointOf(p.Topic)
+		}
+	}
+	return FurthestBehind(s.Route.RecoveryPoint, topics, points)
 }

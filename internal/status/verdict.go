@@ -146,6 +146,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	}
 	result.clearRecoveryPoints(all)
 	result.setRecoveryPoint(facts, all)
+	r.Behind = result.furthestBehind(now)
 	_, blocked := result.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
 	r.FailoverBlockers = facts.Comparison.blockers(ofRoute, now)

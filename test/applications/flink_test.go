@@ -161,7 +161,7 @@ func TestFlinkRestoresSavepointAfterPromote(t *testing.T) {
 	produce(50, 100)
 	job.awaitUncommitted(t, s.sjc1, output, 99)
 	require.Equal(t, runningSums(10, 50), s.sjc1.Values(output))
-	require.Contains(t, s.guide.Try("causeway promote --to dca1 --dry-run").Stdout, "open_transaction")
+	require.Contains(t, s.guide.Try("causeway promote --to dca1 --dry-run --details").Stdout, "open_transaction")
 	savepoint := job.stopWithSavepoint(t)
 	s.sjc1.AwaitValues(output, runningSums(10, 100)) // the stop has committed the transaction
 

@@ -170,7 +170,7 @@ func (p *process) ctx() context.Context { return p.platform.hostContext(operator
 // command runs a causeway command against the process.
 func (p *process) command(args ...string) harness.Result {
 	p.t.Helper()
-	return p.platform.causeway(append(args, "--api", p.base)...)
+	return p.platform.causeway(append(testkit.WithDetails(args), "--api", p.base)...)
 }
 
 // succeed runs a command once, and returns its standard output. It must exit with 0.

@@ -265,7 +265,7 @@ func (s *site) checkStableGroup(c *st.Client) error {
 
 // cli runs a command against the mirror's API. Its limit is above the timeout of a cutover.
 func (s *site) cli(args ...string) harness.Result {
-	line := slices.Concat([]string{"causeway"}, args, s.apiFlags)
+	line := slices.Concat([]string{"causeway"}, testkit.WithDetails(args), s.apiFlags)
 	return harness.Command{Line: line, Env: []string{"CAUSEWAY_API=" + s.API}, Timeout: 2 * testkit.Timeout}.Run(s.t)
 }
 

@@ -157,9 +157,9 @@ func (a API) LookupMetric(prefix string) (sum float64, found bool) {
 	return sum, found
 }
 
-// CLI runs `causeway` with the given arguments against this API.
+// CLI runs `causeway` with the given arguments against this API. It adds --details to a command that takes it.
 func (a API) CLI(args ...string) Result {
 	a.t.Helper()
-	command := Command{Line: append([]string{"causeway"}, args...), Env: []string{"CAUSEWAY_API=" + a.URL}}
+	command := Command{Line: append([]string{"causeway"}, testkit.WithDetails(args)...), Env: []string{"CAUSEWAY_API=" + a.URL}}
 	return command.Run(a.t)
 }

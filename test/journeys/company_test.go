@@ -291,7 +291,7 @@ func (c *company) runCommand(args []string) string {
 func (c *company) watchStatus(period string) string {
 	duration, err := time.ParseDuration(period)
 	require.NoError(c.t, err)
-	verdicts := regexp.MustCompile(`(?m)^(route|failover|error|warning|info) .*$`)
+	verdicts := regexp.MustCompile(`(?m)^(route|Failover|error|warning|limit|note) .*$`)
 
 	var seen []string
 	for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(time.Second) {
@@ -312,13 +312,17 @@ func (c *company) post(url, body string) string {
 
 // changingParts of the output depend on the machine, or on the order in which goroutines run.
 var changingParts = []struct{ pattern, replacement string }{
-	{`(?m)^\[\d+/\d+\] .*$`, ""},      // the progress of a cutover
-	{`(?m)^(event|process)  .*$`, ""}, // the end of the status
+	{`(?m)^(\[\d+/\d+\] |waiting|running).*$`, ""}, // the progress of a command
+	{`(?m)^process  .*$`, ""},                      // the end of the status
+	{`(?m), [\d,]+ records?/s, .*$`, ""},
 	{`\b\d{8}-\d{6}\.\d{3}-\w+`, "ID"},
 	{`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?Z?`, "TIME"},
 	{`\b\d{15,} +`, "EVENT "},
 	{`, after [\d.]+s`, ", after DURATION"},
 	{`[\d.]+m?s ago`, "DURATION ago"},
+	{`UTC \(\d+ (s|min)\)`, "UTC (DURATION)"},
+	{`not replicated for \d+ s`, "not replicated for DURATION"},
+	{`paused for [\d.]+s`, "paused for DURATION"},
 	{`(?m)^(Gateways: +)\S+:`, "${1}HOST:"},
 }
 

@@ -54,6 +54,6 @@
 //
 // No critical alert may be firing at the end of a journey.
 //
-// The files omit the progress lines of cutovers and the events of the status, because they vary between runs.
+// The files omit the progress lines of commands and the throughput, because they vary between runs.
 // Prometheus scrapes each port from 8080 to 8083 of localhost once a process has listened on it.
 package journeys

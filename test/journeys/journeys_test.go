@@ -51,6 +51,19 @@ func TestJourneysRunTheCommandsOfTheReadme(t *testing.T) {
 	}
 }
 
+func TestGuideShowsTheOutputOfAJourney(t *testing.T) {
+	guide := readFile(t, "../../docs/guides/disaster-recovery.md")
+	_, shown, found := strings.Cut(guide, "```text\n$ causeway failover --to dca1 --dry-run\n")
+	require.True(t, found)
+	shown, _, _ = strings.Cut(shown, "```")
+	for _, part := range changingParts {
+		shown = regexp.MustCompile(part.pattern).ReplaceAllString(shown, part.replacement)
+	}
+
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	require.Contains(t, words(readFile(t, "testdata/TestJourneys/outage.txt")), words(shown))
+}
+
 func readFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)

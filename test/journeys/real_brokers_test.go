@@ -37,7 +37,7 @@ func TestReadmeMirrorAndFailoverOnRealBrokers(t *testing.T) {
 	awaitDryRun := func(line string, refusedAsReachable bool) { // the processes take a moment to notice a change of the source
 		testkit.Await(t, func() error {
 			result := readme.Try(line)
-			if strings.Contains(result.Stdout+result.Stderr, "(source_reachable)") != refusedAsReachable {
+			if strings.Contains(result.Stdout+result.Stderr, "--accept source_reachable") != refusedAsReachable {
 				return errors.New(result.String())
 			}
 			return result.Err()

@@ -256,7 +256,7 @@ func (w *world) processArgs(p *process) []string {
 }
 
 // progressLines matches the plan of a cutover, and all retries but the last.
-var progressLines = regexp.MustCompile(`(?s:Cutover: .*?\n\n.*?\n\n)|(retrying: .*\n)+|\[.*: done\n`)
+var progressLines = regexp.MustCompile(`(retrying: .*\n)+|\[.*: done\n`)
 
 // output is the result of a command.
 type output struct {
@@ -390,7 +390,7 @@ func (w *world) destination(s selection) string {
 }
 
 func (w *world) repeatCommand(last *repeatable, omitsDestination bool) output {
-	args := slices.Concat(strings.Fields(last.kind), []string{"--yes", "--timeout", "20s"}, last.flags)
+	args := slices.Concat(strings.Fields(last.kind), []string{"--yes", "--timeout", "20s", "--details"}, last.flags)
 	if promotes(last.kind) && !omitsDestination {
 		args = append(args, "--to", w.destination(last.selection))
 	}
@@ -763,7 +763,7 @@ type cutoverResult struct {
 
 // cutoverArgs returns a command line. A failback writes its export to a file, unless that is "".
 func (w *world) cutoverArgs(kind string, s selection, accept []string, export string) []string {
-	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", "20s", "-o", "json"}, w.cutoverFlags(kind, s))
+	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", "20s", "-o", "json", "--details"}, w.cutoverFlags(kind, s))
 	if promotes(kind) {
 		args = append(args, "--to", w.destination(s))
 	}

@@ -183,7 +183,7 @@ func TestRebuildReportsTheStrandedRecordsThatItHasDeleted(t *testing.T) {
 		d.requireCopy("orders", d.a, d.b)
 		d.run("promote --route ab --yes")
 		d.run(d.named(d.run("status"), "failback") + " --dry-run")
-		require.NotRegexp(t, `Not mirrored from a: +unknown`, d.run("failback --rebuild --route ab --yes"))
+		require.NotRegexp(t, `(?m)^(Data|Lost) .*unknown`, d.run("failback --rebuild --route ab --yes"))
 		require.NotRegexp(t, `unknown|0 partitions`, d.run("failback --rebuild --route ab --yes"), "the stored report")
 	})
 }

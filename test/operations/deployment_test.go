@@ -197,7 +197,7 @@ func (p *process) awaitFailure() string {
 
 // try runs a command against the process. No word of the command line can have a space.
 func (p *process) try(line string) harness.Result {
-	args := strings.Fields(line)
+	args := testkit.WithDetails(strings.Fields(line))
 	if args[0] != "check" { // it reads only the clusters
 		args = append(args, "--api", p.address)
 	}

@@ -31,7 +31,7 @@ func TestReadmeCommands(t *testing.T) {
 	s.start("mirror", mirror.With("--listen 127.0.0.1:8080"))
 	s.step("verify")
 	s.awaitReady()
-	s.requireOutput(command("causeway status --watch"), "8 mirroring")
+	s.requireOutput(command("causeway status --watch"), "(8 partitions)")
 	s.WriteFile("client.properties", "security.protocol=PLAINTEXT\n")
 	s.Run(mirror.Replace("causeway run", "causeway check --source-config client.properties --target-config client.properties"))
 

@@ -41,7 +41,7 @@ func TestReferenceExamples(t *testing.T) {
 	}
 	mirror := s.start("mirror", mirrors[2])
 	s.Run(wait...)
-	s.requireOutput(s.Block("status")[0], "4 mirroring")
+	s.requireOutput(s.Block("status")[0], "(4 partitions)")
 	runExamples("routes-list", "routes-describe", "topics-list", "topics-describe", "partitions-list", "workers-list", "cutovers-list",
 		"gaps-list", "gateways-list", "schemas-list", "log-level-get", "verify")
 	reads := s.Block("events")

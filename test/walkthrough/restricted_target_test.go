@@ -26,6 +26,6 @@ func TestRestrictedTargetGuide(t *testing.T) {
 	s.Env = append(s.Env, "SOURCE="+source[0], "TARGET="+target[0])
 	out := s.paste("restricted-target")
 	require.Contains(t, out, string(events.DeliveryDegraded))
-	require.Regexp(t, `delivery\s+at-least-once`, out)
+	require.Regexp(t, `delivery is at-least-once`, out)
 	require.Empty(t, kafkatest.Replays(t, source, target, "orders", "orders"))
 }

@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWaitLineIsRepeatedRarelyInAPipe(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	began := time.Now()
+	line := newWaitLine(&out, began)
+	for elapsed := time.Duration(0); elapsed < time.Minute; elapsed += cutoverPoll {
+		cause := "first"
+		if elapsed >= 40*time.Second {
+			cause = "second"
+		}
+		line.show(cause, began.Add(time.Minute), began.Add(elapsed))
+	}
+	line.clear()
+	require.Equal(t, "first (57s left)\nfirst (27s left)\nsecond (20s left)\n", out.String())
+}
+
+func TestWaitLineIsRedrawnOnATerminal(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	began := time.Now()
+	line := newWaitLine(&out, began)
+	line.screen.terminal = true
+	for _, elapsed := range []time.Duration{0, 0, time.Second} {
+		line.show("waiting", began.Add(time.Minute), began.Add(elapsed))
+	}
+	line.clear()
+	require.Equal(t, clearLine+"waiting (1m0s left)"+clearLine+"waiting (59s left)"+clearLine, out.String())
+}
+
+func TestOutputStaysShortWithManyRoutes(t *testing.T) {
+	t.Parallel()
+	var routes []routeSummary
+	for i := range 200 {
+		routes = append(routes, routeSummary{lines: make([]string, 12), brief: fmt.Sprint("route ", i)})
+	}
+	var out strings.Builder
+	rows := newTable(&out)
+	routeSummaryRows(rows, routes)
+	require.NoError(t, rows.flush())
+	require.LessOrEqual(t, strings.Count(out.String(), "\n"), 60)
+	require.Contains(t, out.String(), "182 more routes")
+}
