@@ -1318,7 +1318,7 @@
   summary: a cutover cannot block late writes of a frozen worker
   remedy: >-
     Grant the mirror `ClusterAction` on {target}; newer brokers also accept `Alter`. Otherwise stop the workers that a
-    cutover names before applications write to {target}, and add `maintenance_needed` to `route.readiness.ignore`.
+    cutover names before applications write to {target}, and add `maintenance_needed:fence` to `route.readiness.ignore`.
   ignorable: true
   in:
     cutover:
@@ -1331,7 +1331,7 @@
   summary: topics on {target} have unclean.leader.election.enable=true
   remedy: >-
     Set the config to `false` on each of these topics. The message has the command for the first one. If you accept that
-    {target} can lose copies, add `maintenance_needed` to `route.readiness.ignore`.
+    {target} can lose copies, add `maintenance_needed:TOPIC` to `route.readiness.ignore`.
   ignorable: true
 - code: config_differs
   condition: config_differs
@@ -1369,7 +1369,7 @@
     Set the quotas on {target} with `kafka-configs.sh`, or add them to `route.readiness.ignore`.
   ignorable: true
 - code: copies_not_purged
-  condition: application_state
+  condition: maintenance_needed
   severity: info
   summary: the copies of repartition topics are not purged, so they grow without a limit
   remedy: >-

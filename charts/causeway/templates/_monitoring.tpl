@@ -21,7 +21,7 @@ inside the dashboard's JSON.
 {{- define "causeway.scoped" -}}
 {{- $release := (first .).Release -}}
 {{- $scope := printf "{namespace='%s',helm_release='%s'" $release.Namespace $release.Name -}}
-{{- regexReplaceAll `\b((causeway|process|go)_\w+|up|ALERTS)\b` (last .) (print "${1}" $scope "}") | replace (print $scope "}{") (print $scope ",") -}}
+{{- regexReplaceAll `\b((causeway|go)_\w+|process_\w+_(seconds|bytes|total)|up|ALERTS)\b` (last .) (print "${1}" $scope "}") | replace (print $scope "}{") (print $scope ",") -}}
 {{- end -}}
 
 {{- /* The rules file, in which each threshold replaces the number that a metric is compared with. */ -}}
