@@ -102,7 +102,9 @@ func (w *world) unprotected(t *topic) []entry {
 		}
 	}
 	noticed := w.settled && time.Since(t.standbyLoss) >= settleTime
-	return slices.DeleteFunc(missing, func(e entry) bool { return e.aborted || e.origin != t.active || e.copied && !noticed })
+	return slices.DeleteFunc(missing, func(e entry) bool {
+		return e.aborted || e.origin != t.active || (e.copied || e.copyLost) && !noticed
+	})
 }
 
 // maxPointAge is the highest age of the recovery point of a route that is ready and has caught up.
