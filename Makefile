@@ -22,7 +22,7 @@ SUITE    := $(GO) run ./test/cmd/suite
 BENCHED = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos kafka kafka-if-possible lint fmt race fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-lint image image-buildah kubernetes clean
+.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos kafka kafka-if-possible lint fmt race fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-files chart-lint image image-buildah kubernetes clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -127,6 +127,12 @@ bench-readme: kafka ## run only the benchmarks that the README shows
 dashboard: ## regenerate the Grafana dashboard
 	$(GO) run ./test/cmd/dashboard > deploy/grafana/causeway.json.new
 	mv deploy/grafana/causeway.json.new deploy/grafana/causeway.json
+	$(MAKE) chart-files
+
+# Helm reads only the files in a chart, and prints a notice for each symbolic link.
+chart-files: ## copy the alert rules and the dashboard into the Helm chart
+	cp deploy/prometheus/alerts.yaml charts/causeway/files/alerts.yaml
+	cp deploy/grafana/causeway.json charts/causeway/files/dashboard.json
 
 # Helm's packages take minutes to compile the first time, so they are in a separate module and not part of `make test`.
 chart-lint: ## lint and render the Helm chart, and check it against golden files and the Kubernetes API types

@@ -3,8 +3,6 @@ package chart_test
 import (
 	"bytes"
 	"flag"
-	"io"
-	"log"
 	"maps"
 	"os"
 	"path/filepath"
@@ -31,11 +29,6 @@ import (
 )
 
 var update = flag.Bool("update", false, "regenerate the golden files")
-
-func TestMain(m *testing.M) {
-	log.SetOutput(io.Discard) // Helm logs every symlink in the chart on every load
-	os.Exit(m.Run())
-}
 
 const (
 	chartDir = "../../charts/causeway"

@@ -154,3 +154,14 @@ func withVariables(expr, route string) string {
 		"$route", route, "$process", ".*", "$topic", ".*",
 	).Replace(expr)
 }
+
+func TestChartHasCurrentCopiesOfTheAlertRulesAndTheDashboard(t *testing.T) {
+	t.Parallel()
+	for name, original := range map[string]string{
+		"alerts.yaml":    "deploy/prometheus/alerts.yaml",
+		"dashboard.json": "deploy/grafana/causeway.json",
+	} {
+		same := read(t, "charts/causeway/files/"+name) == read(t, original)
+		require.True(t, same, "the chart's %s differs from %s; change that file, and run `make chart-files`", name, original)
+	}
+}
