@@ -67,7 +67,7 @@ func (c Cutover) String() string {
 	}
 
 	if c.Kind == "rebuild" && len(c.Patterns) > 0 {
-		return withArguments(line, "TOPIC", topicArguments(c.Patterns)...)
+		return withQuotedArguments(line, "TOPIC", quotePattern, topicArguments(c.Patterns))
 	}
 	return line
 }
@@ -95,6 +95,14 @@ func patternsFlag(patterns []string) string {
 		return " --topics " + Quote(list)
 	}
 	return " --topics '" + list + "'"
+}
+
+// quotePattern is like Quote, but keeps a pattern readable. Patterns come from an operator, not from a Kafka client.
+func quotePattern(pattern string) string {
+	if plainWord.MatchString(pattern) || strings.ContainsAny(pattern, "'`") {
+		return Quote(pattern)
+	}
+	return "'" + pattern + "'"
 }
 
 // topicArguments returns the arguments of `topics rebuild`. It takes a name, or a pattern that has an asterisk.

@@ -18,8 +18,8 @@ func TestCutoverCommandHasEveryOption(t *testing.T) {
 		"causeway failback --rebuild --export-stranded 'my file' --timeout 2h": {
 			Kind: "failback", Rebuild: true, ExportFile: "my file", Timeout: 2 * time.Hour,
 		},
-		"causeway topics rebuild a.b c --route r":   {Kind: "rebuild", Patterns: []string{`a\.b`, "c"}, Route: "r"},
-		`causeway cutovers undo --topics $'a\047b'`: {Kind: "undo", Patterns: []string{"a'b"}},
+		"causeway topics rebuild a.b 'c.*' --route r": {Kind: "rebuild", Patterns: []string{`a\.b`, "c.*"}, Route: "r"},
+		`causeway cutovers undo --topics $'a\047b'`:   {Kind: "undo", Patterns: []string{"a'b"}},
 	} {
 		require.Equal(t, want, command.String())
 	}

@@ -39,6 +39,10 @@ func Quote(name string) string {
 
 // withArguments replaces the placeholder for the positional arguments of a command line.
 func withArguments(line, placeholder string, names ...string) string {
+	return withQuotedArguments(line, placeholder, Quote, names)
+}
+
+func withQuotedArguments(line, placeholder string, quote func(string) string, names []string) string {
 	before, after, found := strings.Cut(line+" ", " "+placeholder+" ")
 	// A shell ends an argument at a NUL byte, so the command would apply to another name.
 	if !found || strings.Contains(strings.Join(names, ""), "\x00") {
@@ -47,7 +51,7 @@ func withArguments(line, placeholder string, names ...string) string {
 
 	words := make([]string, len(names))
 	for i, name := range names {
-		words[i] = Quote(name)
+		words[i] = quote(name)
 	}
 	if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") }) {
 		return before + " " + after + "-- " + strings.Join(words, " ") // otherwise the name would be a flag
