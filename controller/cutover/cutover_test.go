@@ -379,14 +379,15 @@ func TestMissingIsExactOnlyIfTheSourceWasRead(t *testing.T) {
 	measured := topicstate.Offsets{Source: 5, End: 7, Measured: true}
 	lastKnown := topicstate.Offsets{Source: 5, End: 5}
 	unknown := topicstate.Offsets{Source: 5, End: -1}
-	for want, parts := range map[string][]topicstate.Offsets{
-		"4 offsets":                    {measured, measured},
-		"unknown (at least 2 offsets)": {measured, unknown},
-		"unknown":                      {lastKnown},
+	type missing struct{ exactly, atLeast int64 }
+	for want, parts := range map[missing][]topicstate.Offsets{
+		{4, 4}:  {measured, measured},
+		{-1, 2}: {measured, unknown},
+		{-1, 0}: {lastKnown},
 	} {
 		var totals Totals
 		totals.setPartitions(partitionsOf(map[string]*topicstate.Promotion{"orders": {Partitions: parts}}))
-		require.Equal(t, want, totals.MissingText())
+		require.Equal(t, want, missing{totals.Missing, totals.MissingAtLeast})
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
@@ -17,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
-	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -301,28 +299,6 @@ func (t *Totals) setGroups(groups []Group) {
 			t.ExactGroups++
 		}
 	}
-}
-
-// MissingText describes Missing for an operator. An unknown amount never starts with a number.
-func (t *Totals) MissingText() string {
-	switch {
-	case t.Missing >= 0:
-		return human.Plural(t.Missing, "offset") + t.MissingNote()
-	case t.MissingAtLeast > 0:
-		return "unknown (at least " + human.Plural(t.MissingAtLeast, "offset") + ")"
-	}
-	return "unknown"
-}
-
-// MissingNote returns the text that must follow the number Missing, or "".
-func (t *Totals) MissingNote() (note string) {
-	if t.InGaps > 0 {
-		note = " (" + human.Count(t.InGaps) + " in known gaps)"
-	}
-	if len(t.NotCounted) > 0 {
-		note += ", not counting " + strings.Join(t.NotCounted, ", ")
-	}
-	return note
 }
 
 // Partition holds the cutover offsets of one source partition. Unknown numbers are -1.

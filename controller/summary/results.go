@@ -29,7 +29,9 @@ func (c *Context) addResults(s *status.Summary, plan *cutover.Plan, problems []p
 	if plan.State == planstate.Planned {
 		add(s, "Effect", c.effectOf(plan))
 	}
-	if current && plan.Totals.Partitions > 0 {
+	// The response to a repeated request may not have read the clusters, so it does not claim that nothing is missing.
+	unread := plan.Unchanged && plan.ID == "" && plan.Totals.Missing == 0
+	if current && plan.Totals.Partitions > 0 && !unread {
 		c.addDataOfPlan(s, plan)
 	}
 	add(s, factTopics, topicsOfPlan(plan))
@@ -37,7 +39,7 @@ func (c *Context) addResults(s *status.Summary, plan *cutover.Plan, problems []p
 		c.addDeletions(s, plan)
 	}
 
-	// The response to a repeated request may not have read the clusters, so it does not claim that there is no group.
+	// Nor does such a response claim that there is no group.
 	if current && plan.Kind.HasDestination() && (!plan.Unchanged || plan.Totals.Groups != 0) {
 		var totals *status.GroupTotals
 		if plan.Totals.Groups >= 0 {
@@ -94,14 +96,16 @@ func lacking(totals *cutover.Totals) []string {
 // dataOfFailover says what the target has, and what stays on the source.
 func (c *Context) dataOfFailover(totals *cutover.Totals, forecast bool) []string {
 	later := "Later records stay on " + cluster(c.Source)
+	measured := "at the time of the cutover"
 	if forecast {
+		measured = "now"
 		later = "Later records would stay on " + cluster(c.Source)
 	}
 	switch behind := totals.MissingAtLeast - totals.InGaps; {
 	case totals.Missing >= 0 && behind == 0:
-		later += "; there are none so far"
+		later += " (none " + measured + ")"
 	case totals.Missing >= 0:
-		later += "; at most " + human.Count(behind) + " so far"
+		later += " (at most " + human.Count(behind) + " " + measured + ")"
 	case behind > 0:
 		later += "; their number is unknown (the last known lag was " + human.Count(behind) + ")"
 	default:

@@ -52,6 +52,10 @@ func OfRoute(verdict *status.Route, c Context) *status.Summary {
 		problems[i].Message = withoutCodes(problems[i].Message, verdict.FailoverBlockers)
 	}
 
+	problems = slices.DeleteFunc(problems, func(p problem) bool { // the headline says all of it
+		return p.Summary == verdict.Summary && p.Message == "" && p.Remedy == ""
+	})
+
 	// A route that has no standby topics cannot fail over, so the outage is an ordinary error, such as a wrong address.
 	outage, down := outageOf(verdict.Conditions)
 	assessed := verdict.Failover != "" && verdict.Failover != status.NotAssessed && !verdict.Promoted

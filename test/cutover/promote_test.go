@@ -277,7 +277,6 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 		totals := m.do(cutover.Failover).Totals
 		require.EqualValues(t, -1, totals.Missing, "the source may have grown since it last responded")
 		require.EqualValues(t, 3, totals.MissingAtLeast)
-		require.NotRegexp(t, `^\d`, totals.MissingText(), "an unknown amount must not look like a number")
 	})
 }
 

@@ -167,7 +167,7 @@ func (d *failoverDemo) failOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.out.Printf("   missing on the target: %s", plan.Totals.MissingText())
+	d.out.Printf("   the target has every record written before: %s", human.Time(plan.Totals.RecoveryPoint))
 	for _, g := range plan.Groups {
 		for _, p := range g.Partitions {
 			d.out.Printf("   group %s resumes %s-%d at offset %s (%s)",
