@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -209,7 +210,8 @@ func (c *Context) addDeletions(s *status.Summary, plan *cutover.Plan) {
 		records += plan.UniqueRecords[i].Records
 		partitions = append(partitions, plan.UniqueRecords[i].Source().String())
 	}
-	unique := human.Plural(records, "record") + " that only " + standby + " has, in " + firstNames(slices.Compact(partitions), maxTopics)
+	unique := fmt.Sprintf("%s that only %s has, in %s", human.Plural(records, "record"), standby,
+		firstNames(slices.Compact(partitions), maxTopics))
 	switch {
 	case plan.Compared && records == 0:
 		add(s, "Lost", "no record")
@@ -229,8 +231,13 @@ func (c *Context) addDeletions(s *status.Summary, plan *cutover.Plan) {
 // addClients says what a switch means for the clients of the gateways.
 func addClients(s *status.Summary, plan *cutover.Plan) {
 	counts := map[string]int{}
+	var disturbed []string
 	for i := range plan.Clients {
-		counts[plan.Clients[i].Outcome]++
+		client := &plan.Clients[i]
+		counts[client.Outcome]++
+		if client.Outcome != "continues" && client.Outcome != "rejoins" {
+			disturbed = append(disturbed, shorten(cmp.Or(client.ClientID, client.Host), maxName))
+		}
 	}
 	var outcomes []string
 	for _, outcome := range slices.Sorted(maps.Keys(counts)) {
@@ -247,6 +254,9 @@ func addClients(s *status.Summary, plan *cutover.Plan) {
 		text += ", paused for an unknown time"
 	} else if plan.ClientsPausedSeconds > 0 {
 		text += ", paused for " + duration(time.Duration(plan.ClientsPausedSeconds*float64(time.Second)))
+	}
+	if len(disturbed) > 0 {
+		text += "; check " + firstNames(disturbed, maxTopics)
 	}
 	add(s, "Clients", text)
 }

@@ -227,7 +227,8 @@ func (c company) examplesOfPlans() []example {
 		{"switch, done", changed(c.plan(cutover.Promote, done), func(p *cutover.Plan) {
 			p.Totals.NotCounted = []string{"any differences that compaction has hidden", "any filtered records"}
 			p.Gateways = []string{"a", "b"}
-			p.Clients = slices.Repeat([]clientswitch.Move{{Outcome: "continues"}, {Outcome: "needs_restart"}}, c.groups)
+			p.Clients = slices.Repeat([]clientswitch.Move{{Outcome: "continues"}}, c.groups)
+			p.Clients[1] = clientswitch.Move{Client: clientswitch.Client{ClientID: "shop"}, Outcome: "needs_restart"}
 			p.ClientsPausedSeconds = 1.25
 		})},
 		{"failback, dry run", ofPlan(c.rebuilding(cutover.Failback, planned))},
