@@ -30,7 +30,7 @@ const (
 	// maxExceptionLines leaves room for the facts and the commands on two screens.
 	maxExceptionLines = 40
 	// remedyLines is the number of lines after which only the blockers still get their remedies.
-	remedyLines = 12
+	remedyLines = 14
 	// maxMessage and maxOthers limit the characters for the details of an exception, and for its other reasons.
 	maxMessage = 180
 	maxOthers  = 120
@@ -46,11 +46,23 @@ type problem struct {
 
 func (p *problem) stops() bool { return p.label == labelBlocker || p.label == labelWaits }
 
-// joins reports whether two problems are one exception. The operator must resolve each blocker, so none hides the remedy
-// of another.
-func (p *problem) joins(other *problem) bool {
-	same := p.label == other.label && p.accepted == other.accepted && p.Code.Type() == other.Code.Type()
-	return same && (!p.stops() || p.Remedy == other.Remedy)
+// groupProblems returns the problems of each exception. Those of a group have the same condition. They also have the same
+// remedy unless brief is true. The operator must resolve each blocker, so none ever hides the remedy of another.
+func groupProblems(problems []problem, brief bool) (groups [][]*problem) {
+	for i := range problems {
+		p := &problems[i]
+		at := slices.IndexFunc(groups, func(group []*problem) bool {
+			first := group[0]
+			same := p.label == first.label && p.accepted == first.accepted && p.Code.Type() == first.Code.Type()
+			return same && (p.Remedy == first.Remedy || brief && !p.stops())
+		})
+		if at < 0 {
+			at = len(groups)
+			groups = append(groups, nil)
+		}
+		groups[at] = append(groups[at], p)
+	}
+	return groups
 }
 
 // problemsOf returns the problems for conditions of the status.
@@ -86,14 +98,9 @@ func expectedInOutage() []status.Code {
 // setExceptions groups problems by their conditions, and lists as many as fit. Problems with the same label keep their order.
 func (c *Context) setExceptions(s *status.Summary, problems []problem) {
 	slices.SortStableFunc(problems, func(a, b problem) int { return cmp.Compare(importance(a.label), importance(b.label)) })
-	var groups [][]*problem
-	for i := range problems {
-		at := slices.IndexFunc(groups, func(group []*problem) bool { return group[0].joins(&problems[i]) })
-		if at < 0 {
-			at = len(groups)
-			groups = append(groups, nil)
-		}
-		groups[at] = append(groups[at], &problems[i])
+	groups := groupProblems(problems, false)
+	if c.heightOfAll(groups) > remedyLines {
+		groups = groupProblems(problems, true)
 	}
 
 	used := 0
@@ -113,6 +120,13 @@ func (c *Context) setExceptions(s *status.Summary, problems []problem) {
 		remedies += hiddenRemedies(group, exception.Remedy != "")
 	}
 	s.Omitted = omitted(nil, remedies)
+}
+
+func (c *Context) heightOfAll(groups [][]*problem) (height int) {
+	for _, group := range groups {
+		height += heightOf(new(c.exceptionOf(group)))
+	}
+	return height
 }
 
 func heightOf(exception *status.Exception) int {

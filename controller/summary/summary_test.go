@@ -310,16 +310,23 @@ func TestHundredProblemsFitOnTwoScreens(t *testing.T) {
 	require.Contains(t, strings.Join(Lines(ofPlan(refused)), "\n"), "999 topics", "what is deleted is never omitted")
 }
 
-func TestBlockersOfOneConditionKeepTheirRemedies(t *testing.T) {
-	reasons := []status.Code{status.SourceBrokerUnreachable, status.SourcePartitionOffline}
-	require.Equal(t, reasons[0].Type(), reasons[1].Type())
-	require.Len(t, OfRefusal(small().findings(finding.Refuses, reasons...), texts()).Exceptions, 2)
+func TestProblemsOfOneConditionAreMergedOnlyIfSpaceIsShort(t *testing.T) {
+	problems := func(effect finding.Effect, count int) (all []finding.Finding) {
+		for i := range count {
+			all = append(all, small().findings(effect, status.SourcePartitionOffline)...)
+			all[i].Remedy += fmt.Sprint(i)
+		}
+		return all
+	}
+	warned := func(count int) *status.Summary {
+		return changed(small().plan(cutover.Promote, planstate.Done), func(p *cutover.Plan) { p.Warnings = problems(finding.Warns, count) })
+	}
 
-	warned := changed(small().plan(cutover.Promote, planstate.Done), func(p *cutover.Plan) {
-		p.Warnings = small().findings(finding.Warns, reasons...)
-	})
-	require.Len(t, warned.Exceptions, 1)
-	require.NotEmpty(t, warned.Omitted)
+	require.Len(t, warned(2).Exceptions, 2)
+	require.Empty(t, warned(2).Omitted)
+	require.Len(t, warned(10).Exceptions, 1)
+	require.NotEmpty(t, warned(10).Omitted)
+	require.Len(t, OfRefusal(problems(finding.Refuses, 10), texts()).Exceptions, 10, "each blocker keeps its remedy")
 }
 
 func TestRolesBecomeNames(t *testing.T) {
