@@ -34,7 +34,7 @@ const (
 	CaseOpposite           Case = "opposite"             // the other cutover runs in the opposite direction
 	CaseReplaced           Case = "replaced"             // the request would cancel the other cutover
 	CaseOtherRoute         Case = "other_route"          // another route, or its gateways, cause the fact
-	CasePreview            Case = "preview"              // the fact concerns only the forecast of what follows the cutover
+	CasePreview            Case = "preview"              // the fact concerns only what follows the cutover
 )
 
 // The cases of topics and records.

@@ -73,6 +73,7 @@ func TestLookupOfAnEffect(t *testing.T) {
 		"case without a row":       {LogStartsNotCompared, InPromote, []Case{CaseOnTarget}, Waits, true},
 		"case of other procedures": {LogStartsNotCompared, InFailover, []Case{CaseDenied}, Warns, false},
 		"case of any reason":       {OnlyCopy, InRebuild, []Case{CaseUnlisted}, Fails, false},
+		"registry in a failback":   {TargetRegistryUnreachable, InFailback, []Case{CasePreview}, Warns, false},
 		"first case":               {OffsetsDiffer, InPromote, []Case{CaseTooLate, CaseStatus}, Warns, false},
 		"later case":               {OffsetsDiffer, InPromote, []Case{StageRunning, "", CaseStatus}, Refuses, true},
 		"no cell":                  {OnlyCopy, InPromote, nil, Refuses, false},
