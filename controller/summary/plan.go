@@ -37,8 +37,9 @@ func OfPlan(plan *cutover.Plan, outlook Outlook, c Context) *status.Summary {
 			return p.label == labelWarning && p.Remedy == "" && (p.Code == status.StrandedRecords || p.Code == status.OnlyCopy)
 		})
 	}
-	// A plan that was refused at once has read no cluster, and its zeros mean nothing.
-	if examined := plan.Totals.Partitions > 0 || len(plan.Topics) > 0 && len(plan.Blockers) == 0; examined || plan.Rebuilds() {
+	// A dry run that was refused at once has read no cluster, and its zeros mean nothing.
+	refusedAtOnce := plan.State == planstate.Planned && plan.Totals.Partitions == 0 && len(plan.Blockers) > 0
+	if len(plan.Topics) > 0 && (!refusedAtOnce || plan.Rebuilds()) {
 		c.addResults(s, plan, problems)
 	}
 	add(s, "Result", resultOf(plan))

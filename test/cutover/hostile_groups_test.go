@@ -77,7 +77,7 @@ func TestOperatorCanFailOverDespiteTooManyGroups(t *testing.T) {
 		require.Contains(t, codes(plan.Warnings), status.GroupsNotChecked)
 		require.Equal(t, groupsync.Unknown, plan.Totals.Groups)
 		require.Equal(t, "may_lose", plan.Clients[0].Outcome)
-		require.Regexp(t, `Groups: +unknown`, string(m.succeed("cutovers", "describe", plan.ID)))
+		require.Regexp(t, `Groups +unknown`, string(m.succeed("cutovers", "describe", plan.ID)))
 
 		w.b.Commit(group, "orders", 0, 0)
 		w.a.restore()

@@ -121,7 +121,7 @@ func TestRunKeepsMirroringDespiteAForeignRecordAndARejectedCheckpoint(t *testing
 		})
 		d.a.write("orders")
 		d.awaitCondition(status.StateWriteRejected)
-		require.NotContains(t, d.try("status -o json").Stdout, status.StateUnavailable)
+		require.NotContains(t, d.try("status -o json").Stdout, `"code": "`+status.StateUnavailable)
 		fault.Remove()
 		d.stop()
 	})

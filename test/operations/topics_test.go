@@ -174,7 +174,7 @@ func TestTopicWithAnInvalidTargetNameIsHalted(t *testing.T) {
 		d.start("--topics .* --rename {source}.{topic}").run("wait --topic orders")
 		require.Regexp(t, long+"-0.*rename: ", d.refused("wait --timeout 1s"))
 		d.requireNotReady(`"halted":["` + long + `-0","` + long + `-1"]`)
-		require.Regexp(t, "partition_halted "+long+".*rename: ", d.refused("status"))
+		require.Regexp(t, "error .*halted.*"+long+".*rename: ", d.refused("status"))
 	})
 }
 

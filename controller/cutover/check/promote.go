@@ -5,6 +5,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -66,7 +67,7 @@ func obstacle(observed *observe.Observation, p route.Partition) (finding.Reason,
 	case !started || !observe.Sending(reported) && !paused:
 		return finding.Of(status.PartitionNotStarted), reported.Reason
 	case lag > 0:
-		return finding.Of(status.Lagging), fmt.Sprintf("%d records", lag)
+		return finding.Of(status.Lagging), human.Plural(lag, "record")
 	case unfilled > 0 && keepsOffsets && !paused: // markers are filling a hole
 		return finding.Of(status.Lagging), fmt.Sprintf("%d offsets without records", unfilled)
 	case riskOf(reported) != nil:
