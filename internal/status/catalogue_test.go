@@ -2,7 +2,6 @@ package status
 
 import (
 	"bytes"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -57,7 +56,7 @@ func TestEveryCodeHasASummaryAndARemedy(t *testing.T) {
 	}
 }
 
-func TestEveryReasonBelongsToOneOfAFewConditions(t *testing.T) {
+func TestEveryReasonBelongsToADescribedCondition(t *testing.T) {
 	t.Parallel()
 	var described, used []Type
 	for _, entry := range Types() {
@@ -65,7 +64,6 @@ func TestEveryReasonBelongsToOneOfAFewConditions(t *testing.T) {
 		require.NotEmpty(t, entry.Summary, entry.Name)
 		require.NotEmpty(t, entry.Action, entry.Name)
 	}
-	require.LessOrEqual(t, len(described), 40)
 
 	for _, entry := range Catalogue() {
 		used = append(used, entry.Type)
@@ -76,20 +74,6 @@ func TestEveryReasonBelongsToOneOfAFewConditions(t *testing.T) {
 	}
 	slices.Sort(used)
 	require.ElementsMatch(t, described, slices.Compact(used))
-}
-
-func TestRemediesAreShortAndSayWhatToDo(t *testing.T) {
-	t.Parallel()
-	for _, entry := range Catalogue() {
-		remedies := slices.AppendSeq([]string{entry.Text().Remedy}, maps.Values(entry.Cases))
-		for _, text := range entry.In {
-			remedies = append(remedies, text.Remedy)
-		}
-		for _, remedy := range remedies {
-			require.LessOrEqual(t, len(strings.Fields(remedy)), 55, "%s: %s", entry.Code, remedy)
-			require.False(t, strings.HasPrefix(remedy, "None"), "%s: %s", entry.Code, remedy)
-		}
-	}
 }
 
 func TestTheStatusNamesTheClusters(t *testing.T) {

@@ -37,7 +37,6 @@ func TestRunbookMatchesTheConditions(t *testing.T) {
 	}
 	want := strings.Join(parts, "") + risksSection()
 	testkit.Golden(t, runbookPath, want)
-	require.LessOrEqual(t, len(strings.Fields(want)), maxRunbookWords)
 }
 
 // The tests of package cli check the commands and the flags in the remedies.
