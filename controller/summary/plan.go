@@ -45,7 +45,20 @@ func OfPlan(plan *cutover.Plan, outlook Outlook, c Context) *status.Summary {
 	add(s, "Result", resultOf(plan))
 	c.setExceptions(s, problems)
 	s.Next = c.nextSteps(plan)
+	s.Risks = risksOf(plan)
 	return s
+}
+
+// risksOf returns the risks that a dry run has accepted, or could accept.
+func risksOf(plan *cutover.Plan) []status.RiskInfo {
+	if plan.State != planstate.Planned || plan.Unchanged {
+		return nil
+	}
+	relevant := slices.Clone(plan.Accept)
+	for _, found := range slices.Concat(plan.Blockers, plan.Warnings) {
+		relevant = append(relevant, found.Risk)
+	}
+	return slices.DeleteFunc(status.Risks(), func(info status.RiskInfo) bool { return !slices.Contains(relevant, info.Risk) })
 }
 
 // OfRefusal summarizes the blockers of a request that has returned no plan. The context may be empty.

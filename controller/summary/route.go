@@ -211,11 +211,15 @@ func OfReadiness(readiness *cutover.Readiness, c Context) *status.Summary {
 	default:
 		s.Headline += "would succeed."
 	}
-	if outage, down := outageOf(readiness.Problems); down {
+	outage, down := outageOf(readiness.Problems)
+	if down {
 		c.addOutage(s, &outage)
 		problems = without(problems, expectedInOutage()...)
 	}
 	add(s, "Readiness", string(readiness.Failover))
+	if down {
+		c.addAdvice(s)
+	}
 	add(s, factData, c.dataOfFailover(&readiness.Totals, true)...)
 	points := readiness.RecoveryPoints
 	if len(points) == readiness.Totals.Topics { // the readiness does not name the topics whose time is unknown
@@ -225,8 +229,13 @@ func OfReadiness(readiness *cutover.Readiness, c Context) *status.Summary {
 	addGroups(s, groupTotals(readiness.Totals.Groups, readiness.Groups), problems)
 	c.setExceptions(s, problems)
 
-	if readiness.FailoverPossible && !readiness.SourceReachable {
-		failover := c.command(cutover.Options{Kind: cutover.Failover, To: c.Target}, nil)
+	failover := c.command(cutover.Options{Kind: cutover.Failover, To: c.Target}, nil)
+	switch {
+	case !readiness.FailoverPossible:
+		s.Next = []status.NextStep{{Label: "To see what a failover needs", Command: failover + " --dry-run"}}
+	case readiness.SourceReachable:
+		s.Next = []status.NextStep{{Label: "If " + cluster(c.Source) + " is lost", Command: failover}}
+	default:
 		s.Next = []status.NextStep{{Label: labelFailOver, Command: failover}}
 	}
 	return s

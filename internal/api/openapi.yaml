@@ -1455,7 +1455,7 @@ components:
         original_names: {type: object, nullable: true, description: 'Only in the backup of a reverse direction: the source topics of the target topics whose names the rules alone do not reverse.', additionalProperties: {type: string, nullable: true}}
     RouteInfo:
       type: object
-      required: [name, source, target, origin, direction, listed, has_opposite, paused, state, reason, status]
+      required: [name, source, target, origin, direction, listed, has_opposite, paused, state, reason, status, summary]
       properties:
         name: {type: string, example: sjc1-dca1}
         direction: {$ref: '#/components/schemas/Direction'}
@@ -1490,6 +1490,16 @@ components:
         exceptions: {type: array, description: The most important first., items: {$ref: '#/components/schemas/SummaryException'}}
         omitted: {type: string, description: Says what did not fit. The other fields of the response have everything.}
         next: {type: array, description: 'Commands with their purposes. An item without a command has whole sentences as its label.', items: {type: object, required: [label], properties: {label: {type: string}, command: {type: string}}}}
+        risks:
+          type: array
+          description: The risks that a dry run has accepted, or could accept. Those that can destroy data are last.
+          items:
+            type: object
+            required: [risk, consequence, destroys]
+            properties:
+              risk: {$ref: '#/components/schemas/Risk'}
+              consequence: {type: string}
+              destroys: {type: boolean, description: True if accepting the risk can destroy data.}
     SummaryException:
       type: object
       required: [label, condition, text]
@@ -1932,7 +1942,7 @@ components:
         next: {$ref: '#/components/schemas/Next'}
     Cutover:
       type: object
-      required: [id, kind, state, reason, direction, source, target, whole_route, topics, remaining, steps, blockers, warnings, totals, next]
+      required: [id, kind, state, reason, direction, source, target, whole_route, topics, remaining, steps, blockers, warnings, totals, next, summary]
       properties:
         id: {type: string, description: 'Empty for a dry run.'}
         kind: {type: string, enum: [promote, failover, failback, rebuild, undo, retire]}
@@ -2238,7 +2248,7 @@ components:
               standby: {type: array, items: {type: string}, description: The values that are meant only for the target.}
     FailoverReadiness:
       type: object
-      required: [failover, ready, failover_possible, failover_blockers, at, source_reachable, totals, promoted_topics, group_sync, problems, groups, differences]
+      required: [summary, failover, ready, failover_possible, failover_blockers, at, source_reachable, totals, promoted_topics, group_sync, problems, groups, differences]
       properties:
         failover: {type: string, enum: ['', ready, ready with limits, not ready, not assessed], description: 'The verdict on the whole route, as in its status. Empty if the route has ended.'}
         ready: {type: boolean, description: True if failover is ready.}

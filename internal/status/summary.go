@@ -14,6 +14,7 @@ type Summary struct {
 	Exceptions []Exception `json:"exceptions,omitempty"` // the most important first
 	Omitted    string      `json:"omitted,omitempty"`    // says what did not fit
 	Next       []NextStep  `json:"next,omitempty"`
+	Risks      []RiskInfo  `json:"risks,omitempty"` // those that the findings of a dry run have, for a form that accepts them
 }
 
 // Fact is one line of a Summary.

@@ -59,12 +59,13 @@ const fits = async (page) => {
 };
 
 check("a live mirror: rates, events, topics", DEMO, "", async (page) => {
-  await see(page, /Healthy: \d+ partitions/);
+  await see(page, "Healthy, mirroring");
+  await see(page, /has every record written before \d\d:\d\d:\d\d UTC/);
   await page.waitForFunction(() => /[1-9]\d* \/s/.test(document.querySelector(".stats")?.textContent ?? ""));
   await see(page, "topic_discovered");
   assert.equal(await page.locator(".diagram, .map, table.routes").count(), 1); // the only route appears once
   await page.getByRole("navigation", { name: "Views" }).getByRole("link", { name: "Topics" }).click();
-  await page.locator("tbody tr").first().waitFor();
+  await page.locator("td[data-label='Recovery point']", { hasText: /\d\d:\d\d:\d\d UTC/ }).first().waitFor();
 });
 
 check("a live mirror: pause and resume", DEMO, "topics", async (page) => {
@@ -87,13 +88,14 @@ check("a live mirror: a rejected action shows the error", DEMO, "topics", async 
   await see(page, /Rejected \(409\)/);
 });
 
-check("an incident is one line with its remedy, and its details are collapsed", CLUSTER, "", async (page) => {
-  const banner = page.locator(".health.bad", { hasText: /too large for the target \(topic-0001-2\)\. Raise the limit/ });
-  await banner.waitFor();
-  assert.ok(await banner.getByText("connection refused").isHidden());
-  await banner.getByText("Details and 2 other problems").click();
-  await banner.getByText("2 partitions: topic-0003-0, topic-0003-1").waitFor();
+check("an incident shows its conditions and remedies, and its reasons are collapsed", CLUSTER, "", async (page) => {
+  const summary = page.locator(".health.bad", { hasText: /too large for.*Raise the limit/ });
+  await summary.getByRole("link", { name: "partition_halted" }).waitFor();
   assert.equal(await page.getByText("connection refused").count(), 1);
+  assert.equal(await summary.getByText("record_too_large").count(), 0);
+  await summary.getByText("Details", { exact: true }).click();
+  await summary.getByText("record_too_large").waitFor();
+  await summary.getByText("2 partitions: topic-0003-0, topic-0003-1").waitFor();
   await page.getByRole("region", { name: "Halted partitions" }).getByText("MESSAGE_TOO_LARGE").waitFor();
   await see(page, "partition_halted");
   await see(page, "mirror-3");
@@ -237,7 +239,7 @@ check("the URL holds the sort order and the filter", CLUSTER, "topics?filter=pau
 check("an unknown lag is not shown as 0", CLUSTER, "topics/topic-0006", async (page) => {
   const row = page.locator("tr:has(td[data-label=Lag])").first();
   await row.waitFor();
-  assert.deepEqual(await row.locator("td[data-label=Lag], td[data-label='Recovery point']").allTextContents(), ["unknown", "unknown"]);
+  assert.deepEqual(await row.locator("td[data-label=Lag], td[data-label='Recovery point age']").allTextContents(), ["unknown", "unknown"]);
 });
 
 check("keyboard navigation", CLUSTER, "", async (page) => {
@@ -266,11 +268,13 @@ check("a standby serves the whole UI", STANDBY, "topics", async (page) => {
 });
 
 check("without a leader the UI says that its view is partial", LEADERLESS, "", async (page) => {
-  await page.locator(".health.bad", { hasText: /Target unreachable/ }).getByText("partial view").first().waitFor();
+  await page.locator(".health.bad", { hasText: /unreachable/ }).getByText("partial view").first().waitFor();
   await page.locator(".stat", { hasText: /Lag\s*unknown/ }).waitFor();
   await see(page, "workers unknown");
   await nav(page, "Failover");
-  await see(page, "A failover would not succeed now.");
+  await page.getByRole("region", { name: "Start a cutover" }).waitFor();
+  await page.locator(".health.bad").getByText("partial view").waitFor();
+  assert.equal(await page.getByRole("button", { name: /^Fail over/ }).count(), 0);
 });
 
 // Overrides fields of the only route in every response from /api/v1/routes.
@@ -278,10 +282,11 @@ const changeRoute = (page, change) =>
   page.route(/\/api\/v1\/routes$/, async (r) => {
     const list = await (await r.fetch()).json();
     Object.assign(list.routes[0].status.route, change);
+    if (change.summary) list.routes[0].summary = { headline: change.summary };
     await r.fulfill({ json: list });
   });
 
-check("a source outage shows no lag, and leads to the failover", HEALTHY, "", async (page) => {
+check("a source outage shows no lag, and offers the failover on every view", HEALTHY, "", async (page) => {
   await see(page, "Healthy");
   const outage = problem("degraded", "source_unreachable", "error", "source unreachable for 26 s");
   await changeRoute(page, { ...outage, unreachable: "source", lag_records: -1, failover: "ready with limits", failover_possible: true });
@@ -289,8 +294,9 @@ check("a source outage shows no lag, and leads to the failover", HEALTHY, "", as
   await page.locator(".stat", { hasText: /Lag\s*unknown/ }).waitFor();
   await see(page, "The lag is unknown.");
   assert.equal(await page.getByText(/caught up|All topics lag by less/).count(), 0);
-  await page.getByRole("link", { name: "Fail over…" }).click();
-  await see(page, "A failover would succeed now.");
+  await nav(page, "Topics");
+  await page.locator(".health.bad").getByRole("button", { name: "Fail over to dca1…" }).waitFor();
+  await nav(page, "Failover");
   assert.equal(await page.getByLabel("Action").inputValue(), "failover");
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
@@ -298,7 +304,6 @@ check("a source outage shows no lag, and leads to the failover", HEALTHY, "", as
 check("a route that has failed over is not green, and can be retired", HEALTHY, "", async (page) => {
   await changeRoute(page, { ...problem("promoted", "failed_over", "warning", "failed over, not replicated"), promoted: true, lag_records: 0, recovery_point_seconds: -1 });
   await page.locator(".health.warn", { hasText: "Failed over, not replicated" }).waitFor();
-  await page.locator(".stat", { hasText: /Recovery point\s*none/ }).waitFor();
   assert.equal(await page.locator(".good, .arrow.flows").or(page.getByText("caught up")).count(), 0);
   await page.getByRole("link", { name: "Retire…" }).click();
   assert.equal(await page.getByLabel("Action").inputValue(), "retire");
@@ -306,7 +311,7 @@ check("a route that has failed over is not green, and can be retired", HEALTHY, 
 });
 
 check("a running cutover is in the banner", HEALTHY, "topics", async (page) => {
-  await changeRoute(page, { conditions: [{ code: "cutover_in_progress", severity: "info", scope: "route", message: "" }] });
+  await changeRoute(page, { conditions: [{ condition: "cutover_in_progress", code: "cutover_in_progress", severity: "info", scope: "route", message: "" }] });
   await page.locator(".health").getByRole("link", { name: "A cutover is running" }).waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
@@ -318,10 +323,73 @@ check("the banner shows the verdict, whatever the partitions show", HEALTHY, "",
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-check("a report does not show an unknown loss as 0", HEALTHY, "failover?id=1", async (page) => {
-  const totals = { topics: 1, partitions: 3, groups: 0, missing: -1, missing_at_least: 0, unknown_partitions: 3 };
-  await page.route(/\/api\/v1\/cutovers\/1/, (r) => r.fulfill({ json: { kind: "failover", state: "done", source: "a", target: "b", topics: ["orders"], steps: [], next: "", totals } }));
-  await page.locator(".stat", { hasText: /^Missing on b\s*unknown$/ }).waitFor();
+// Returns a plan with 10,000 partitions, and 500 groups that all have the same reason.
+function largePlan(fields) {
+  const partitions = Array.from({ length: 10_000 }, (_, i) => {
+    const [topic, partition] = ["topic-" + Math.floor(i / 5), i % 5];
+    return { topic, partition, target_topic: topic, target_partition: partition, source_offset: 7, target_offset: 7, missing: -1 };
+  });
+  const result = { state: "earlier", reason: "the common reason", skips: 0, repeats: -1, repeats_at_most: 889 };
+  const groups = Array.from({ length: 500 }, (_, i) => ({ group: "group-" + i, ...result, partitions: partitions.slice(20 * i, 20 * i + 20).map((p) => ({ ...p, ...result })) }));
+  const recovery_points = Object.fromEntries(partitions.map((p) => [p.topic, "2026-03-04T19:29:19.9Z"]));
+  return { kind: "failover", source: "a", target: "b", steps: [], totals: { topics: 2000 }, summary: { headline: "The answer." }, partitions, groups, recovery_points, ...fields };
+}
+
+check("a report of 10,000 partitions is short, and its details are paged", HEALTHY, "failover?id=1", async (page) => {
+  await page.route(/\/api\/v1\/cutovers\/1/, (r) => r.fulfill({ json: largePlan({ id: "1", state: "done" }) }));
+  await see(page, "The answer.");
+  assert.equal(await page.locator("tr").count(), 0);
+  await page.getByText("Details", { exact: true }).click();
+  await page.getByRole("row", { name: "topic-0 2026-03-04 19:29:19 UTC" }).waitFor();
+  await page.getByRole("row", { name: /^group-0 .*earlier 0 889$/ }).waitFor();
+  assert.equal(await page.locator("tbody tr").count(), 4 * 25);
+  assert.equal(await page.getByText("the common reason").count(), 1);
+  await page.getByLabel("Filter Cutover offsets").fill("topic-1999-4");
+  await page.getByRole("row", { name: "topic-1999-4 7 topic-1999-4 7 unknown" }).waitFor(); // an unknown loss is not 0
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+check("a running cutover is one line", HEALTHY, "failover?id=1", async (page) => {
+  const summary = { headline: "Waiting for producers (4m12s left).", facts: [{ label: "Topics", text: "2,000" }] };
+  await page.route(/\/api\/v1\/cutovers\/1/, (r) => r.fulfill({ json: largePlan({ id: "1", state: "running", summary }) }));
+  await see(page, "4m12s left");
+  await page.getByRole("button", { name: "Cancel the failover" }).waitFor();
+  assert.equal(await page.locator("dd, tr").count(), 0);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+check("the dialog has one checkbox for each risk, and starts the cutover with the accepted risks", HEALTHY, "failover?action=failover", async (page) => {
+  const findings = [["records_lost", "first"], ["records_lost", "second"], ["not_checked", "third"]].map(([risk, summary]) => ({ risk, summary }));
+  const summary = { headline: "", risks: ["records_lost", "not_checked"].map((risk) => ({ risk, consequence: "Why." })) };
+  await page.route(/\/api\/v1\/cutovers\?/, (r) => {
+    if (r.request().method() !== "POST") return r.fallback();
+    const accepted = (f) => r.request().postDataJSON().accept?.includes(f.risk);
+    return r.fulfill({ json: largePlan({ state: "planned", summary, blockers: findings.filter((f) => !accepted(f)), warnings: findings.filter(accepted) }) });
+  });
+  await press(page, "Show the plan");
+  const start = dialog(page).getByRole("button", { name: "Fail over 2,000 topics" });
+  const toggle = async (risk, checked) => {
+    await dialog(page).getByRole("checkbox", { name: risk }).click();
+    await dialog(page).getByRole("checkbox", { name: risk, checked, disabled: false }).waitFor();
+  };
+  await toggle("records_lost", true);
+  assert.deepEqual(await page.locator(".risks ul").allTextContents(), ["First.Second.", "Third."]);
+  await toggle("not_checked", true);
+  await toggle("records_lost", false);
+  assert.ok(await start.isDisabled());
+  await toggle("records_lost", true);
+  const [request] = await Promise.all([page.waitForRequest((r) => r.method() === "POST"), start.click()]);
+  assert.deepEqual(request.postDataJSON().accept, ["not_checked", "records_lost"]);
+  assert.equal(request.postDataJSON().dry_run, false);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+check("the sync view does not call what it cannot compare equal", HEALTHY, "sync", async (page) => {
+  const unread = { enabled: true, error: "connection refused" };
+  await page.route(/\/api\/v1\/sync\/plan/, (r) => r.fulfill({ json: { items: [], next: "", configs: unread, acls: unread } }));
+  await page.reload();
+  await see(page, "The differences are unknown.");
+  assert.equal(await page.getByText("No differences").count(), 0);
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
@@ -394,7 +462,8 @@ check("routes: add, pause, resume and remove", ROUTES, "", async (page) => {
   await press(page, "Pause route audit");
   await press(page, "Pause");
   await page.locator(".map .label.warn", { hasText: "audit" }).waitFor();
-  await see(page, "1 of 3 routes is not healthy. audit: paused by an operator");
+  await see(page, "1 of 3 routes is not healthy.");
+  await see(page, "Route audit: paused by an operator");
   await press(page, "Resume route audit");
   await press(page, "Resume");
   await page.locator(".map .label.good", { hasText: "audit" }).click();
@@ -438,8 +507,9 @@ check("roles: a viewer whose token a proxy adds can plan a cutover, but cannot s
   await page.locator(".account", { hasText: "support viewer" }).waitFor();
   await page.getByRole("link", { name: "sjc1-dca1" }).click();
   await press(page, "Show the plan");
-  await page.getByRole("region", { name: "Plan" }).getByText("need the operator role").waitFor();
+  await dialog(page).getByText("need the operator role").waitFor();
   assert.ok(await page.getByRole("button", { name: "Promote 1 topic" }).isDisabled());
+  await press(page, "Cancel");
   await nav(page, "Topics");
   assert.ok(await page.getByRole("button", { name: "Add a topic" }).isDisabled());
   await nav(page, "Config");
@@ -496,7 +566,7 @@ check("routes: the configuration needs the token", ROUTES, "config", async (page
 });
 
 check("a halted partition links to the runbook", UNHEALTHY, "overview", async (page) => {
-  await page.locator(".incident").getByRole("link", { name: "Runbook" }).click();
+  await page.locator(".exceptions").getByRole("link", { name: "partition_halted" }).click();
   await page.locator("h3:focus", { hasText: "partition_halted" }).waitFor();
   assert.doesNotMatch(await page.locator(".runbook").textContent(), /\*\*|\]\(|\|-|&\w+;/, "Markdown that was not rendered");
   const links = (await page.locator(".runbook small").allTextContents()).filter((text) => !text.includes("://"));
@@ -505,7 +575,7 @@ check("a halted partition links to the runbook", UNHEALTHY, "overview", async (p
 });
 
 check("the runbook works without a leader", LEADERLESS, "", async (page) => {
-  await page.locator(".incident").getByRole("link", { name: "Runbook" }).click();
+  await page.locator(".exceptions").getByRole("link", { name: "target_unreachable" }).click();
   await page.locator("h3:focus", { hasText: "target_unreachable" }).waitFor();
 });
 
@@ -543,6 +613,8 @@ for (const [name, pairs] of Object.entries(topologies)) {
         all.map((e) => ({ name: e.querySelector("text").textContent, box: e.querySelector("rect").getBBox(), text: e.querySelector("text").getBBox() }))
           .map(({ name, box, text }) => ({ name, x: box.x, y: box.y, right: box.x + box.width, bottom: box.y + box.height, overflow: text.width - box.width })),
       );
+    const worst = await page.locator(".summary").evaluateAll((all) => all.map((e) => e.classList.contains("bad")));
+    assert.deepEqual(worst, worst.toSorted().toReversed(), "the worst route is not first");
     const boxes = await drawn();
     const size = await page.locator(".map").boundingBox();
     for (const [i, a] of boxes.entries()) {
@@ -606,7 +678,7 @@ async function screenshots(directory) {
       await page.locator(".panel").first().waitFor();
       if (options.button) await press(page, options.button);
       await page.waitForTimeout(4000); // let the charts load
-      await page.screenshot({ path: join(directory, name + ".png"), fullPage: !options.pairs && !options.cropped });
+      await page.screenshot({ path: join(directory, name + ".png"), fullPage: name === "routes" || !(options.pairs || options.cropped) });
       await page.unrouteAll({ behavior: "ignoreErrors" });
     }, options);
   }

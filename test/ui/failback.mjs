@@ -23,9 +23,9 @@ try {
   await page.getByRole("textbox", { name: "Topics" }).fill(topic);
   await button("Show the plan").click();
   await button("Fail back 1 topic").click();
-  await page.locator(".outcome .badge.done").waitFor();
+  await page.locator(".incident .badge.done").waitFor();
   await page.locator("label.route select").selectOption("route=default&direction=reverse");
-  await page.getByRole("region", { name: "If dca1 were lost now" }).waitFor();
+  await page.getByRole("region", { name: "Readiness" }).getByText("Failover from dca1 to sjc1").waitFor();
 } finally {
   await browser.close();
 }

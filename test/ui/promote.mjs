@@ -16,10 +16,13 @@ try {
   const button = (name) => page.getByRole("button", { name, exact: true });
   const panel = (name) => page.getByRole("region", { name });
   const screenshot = async (name) => {
-    if (process.env.CAUSEWAY_PICTURES) await page.screenshot({ path: join(process.env.CAUSEWAY_PICTURES, name + ".png"), fullPage: true });
+    if (process.env.CAUSEWAY_PICTURES) await page.screenshot({ path: join(process.env.CAUSEWAY_PICTURES, name + ".png") });
   };
   await page.goto(site + "/ui/#/failover");
-  await panel("If sjc1 were lost now").getByText("1 of 1 exact").waitFor();
+  await panel("Readiness").getByText("1 of 1 can resume").waitFor();
+  await panel("Readiness").getByText("causeway failover --to dca1").waitFor();
+  await button("Fail over to dca1…").waitFor();
+  await screenshot("readiness");
 
   // A failover is refused while the source is up. The first request prompts for the token.
   await page.getByLabel("Action").selectOption("failover");
@@ -27,24 +30,27 @@ try {
   await button("Show the plan").click();
   await page.getByLabel("Token").fill(token);
   await button("Sign in").click();
-  await panel("Plan").getByText("source_reachable", { exact: true }).waitFor();
+  const accept = page.getByRole("checkbox", { name: "Accept source_reachable" });
+  await accept.waitFor();
   assert.ok(await button("Fail over 1 topic").isDisabled());
-  await button("Accept source_reachable").click();
+  await accept.click();
   await button("Fail over 1 topic").click({ trial: true }); // waits until the button is enabled
+  assert.ok(await accept.isChecked());
+  await screenshot("risks");
+  await button("Cancel").click();
 
   await page.getByLabel("Action").selectOption("promote");
-  await panel("Plan").waitFor({ state: "hidden" });
   await button("Show the plan").click();
   await button("Promote 1 topic").waitFor();
-  await screenshot("failover");
   await button("Promote 1 topic").click();
-  await page.locator(".outcome .badge.done").waitFor();
+  await page.locator(".incident .badge.done").waitFor();
   await screenshot("promote");
   const [download] = await Promise.all([page.waitForEvent("download"), button("Save the report").click()]);
   console.log(readFileSync(await download.path(), "utf8"));
 
   await page.setViewportSize({ width: 390, height: 844 });
   await page.getByRole("navigation", { name: "Views" }).getByRole("link", { name: "Failover" }).click();
+  await panel("Promoted topics").getByText("Details").click();
   await panel("Promoted topics").getByRole("rowheader", { name: topic }).waitFor();
   await panel("Recent cutovers").locator(".badge.done").waitFor();
 
@@ -52,7 +58,8 @@ try {
   await page.getByLabel("Action").selectOption("promote");
   await page.getByRole("textbox", { name: "Topics" }).fill(topic);
   await button("Show the plan").click();
-  await page.getByRole("status").filter({ hasText: "Nothing was changed" }).filter({ hasText: topic }).waitFor();
+  await page.getByRole("dialog").getByText("nothing was changed").waitFor();
+  assert.deepEqual(await page.getByRole("dialog").getByRole("button").allTextContents(), ["Close"]);
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page is wider than a phone");
   assert.deepEqual(errors, []);
 } finally {

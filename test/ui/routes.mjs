@@ -19,12 +19,12 @@ export const problem = (state, code, severity, summary, scope = "route") => ({
 // The problems of some routes, by index. All other routes are healthy.
 const problems = {
   2: {
-    ...problem("degraded", "record_too_large", "error", "halted, because a record is too large for the target (orders-2)", "partition"),
+    ...problem("degraded", "partition_halted", "error", "halted, because a record is too large for the target (orders-2)", "partition"),
     remedy: "Raise the limit that the message names, or set `route.on.oversized`.",
     partitions: { mirroring: 47, halted: 1 }, lag_records: 45_000, recovery_point_seconds: 340,
   },
   3: {
-    ...problem("paused", "route_paused", "warning", "paused by an operator for 15 min"),
+    ...problem("paused", "paused", "warning", "paused by an operator for 15 min"),
     paused: true, partitions: { paused: 48 }, lag_records: 120_500, recovery_point_seconds: 900, bytes_per_second: 0,
   },
   31: {
@@ -39,7 +39,10 @@ export function routeList(pairs, status) {
     const name = `${source}-${target}${repeated ? "-" + i : ""}`;
     const healthy = { healthy: true, failover: "ready", state: "mirroring", summary: "", remedy: "", conditions: [], partitions: { mirroring: 48 } };
     const route = { ...status.route, name, ...healthy, lag_records: 40 + 7 * i, recovery_point_seconds: 0.2, bytes_per_second: 2e6 + 3e5 * i, ...problems[i] };
-    return { name, direction: "forward", source, target, origin: i < 3 ? "file" : "api", paused: route.paused ?? false, status: { ...status, route } };
+    const recovered = route.recovery_point_seconds < 0 ? undefined : new Date(Date.now() - 1000 * route.recovery_point_seconds).toISOString();
+    route.recovery_point = recovered;
+    const summary = { headline: route.summary || "healthy, mirroring", exceptions: route.remedy ? [{ label: "error", condition: route.conditions[0].condition, text: "MESSAGE_TOO_LARGE", remedy: route.remedy }] : [] };
+    return { name, summary, direction: "forward", source, target, origin: i < 3 ? "file" : "api", paused: route.paused ?? false, status: { ...status, route } };
   });
   const clusters = [...new Set(pairs.flat())].map((name) => ({ name }));
   return { healthy: routes.every((r) => r.status.route.healthy), clusters, routes: routes.sort((a, b) => a.name.localeCompare(b.name)) };

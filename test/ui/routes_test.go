@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/docs"
 	embedded "github.com/causeway-mirror/causeway/internal/cli/demo"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 	"github.com/causeway-mirror/causeway/test/harness"
 )
@@ -68,15 +69,30 @@ server: {auth: {tokens: [{name: on-call, role: operator, token_file: token}, {na
 	return start(mirror)
 }
 
-func TestEveryRunbookLinkHasAnEntry(t *testing.T) {
-	t.Parallel()
+// namesOf returns the members of a union type of the web UI.
+func namesOf(t *testing.T, union string) (names []string) {
+	t.Helper()
 	source, err := os.ReadFile(filepath.Join("..", "..", "internal", "api", "ui", "src", "api.ts"))
 	require.NoError(t, err)
-	union := regexp.MustCompile(`export type Code =[^;]+`).Find(source)
-	names := regexp.MustCompile(`"(\w+)"`).FindAllSubmatch(union, -1)
+	declaration := regexp.MustCompile(`export type ` + union + ` =[^;]+`).Find(source)
+	for _, match := range regexp.MustCompile(`"(\w+)"`).FindAllSubmatch(declaration, -1) {
+		names = append(names, string(match[1]))
+	}
 	require.NotEmpty(t, names)
+	return names
+}
+
+func TestEveryRunbookLinkHasAnEntry(t *testing.T) {
+	t.Parallel()
 	entries := regexp.MustCompile(`(?m)^### \w+$`).FindAllString(docs.Runbook, -1)
-	for _, name := range names {
-		require.Contains(t, entries, "### "+string(name[1]))
+	for _, name := range namesOf(t, "RunbookEntry") {
+		require.Contains(t, entries, "### "+name)
+	}
+}
+
+func TestEveryReasonOfTheUIExists(t *testing.T) {
+	t.Parallel()
+	for _, name := range namesOf(t, "Reason") {
+		require.EqualValues(t, name, status.Code(name).Entry().Code)
 	}
 }

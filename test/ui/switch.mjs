@@ -7,7 +7,7 @@ import { launch } from "./launch.mjs";
 
 const browser = await launch();
 try {
-  const page = await browser.newPage({ viewport: { width: 1280, height: 600 }, reducedMotion: "reduce" });
+  const page = await browser.newPage({ viewport: { width: 1280, height: 720 }, reducedMotion: "reduce" });
   page.setDefaultTimeout(120_000); // generous, for overloaded CI machines
   const errors = [];
   page.on("pageerror", (e) => errors.push(e.message));
@@ -25,10 +25,11 @@ try {
     await screenshot("gateways", page.locator("footer"));
     await named("link", "Move the clients to " + cluster).click();
     await named("button", "Show the plan").click();
-    await client("billing").locator(".badge.rejoins").waitFor();
-    await screenshot("switch", named("region", "Plan"));
+    await page.getByRole("dialog").getByRole("row", { name: /^billing/ }).locator(".badge.rejoins").waitFor();
+    await screenshot("switch", named("dialog", "Plan"));
     await named("button", "Promote and reverse 1 topic and move the clients").click();
-    await page.locator(".outcome .badge.done").waitFor();
+    await page.locator(".incident .badge.done").waitFor();
+    await named("region", "Report").getByText("Details").click();
     await client("checkout").locator(".badge.continues").waitFor();
     await named("link", "Show the gateways and their clients").click();
     await named("cell", cluster).waitFor();

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -160,7 +161,7 @@ func TestDisasterRecoveryGuide(t *testing.T) {
 	require.Empty(t, s.Unused(), "commands that no test runs")
 }
 
-// TestPromotionInBrowser follows the section "Failover" of docs/guides/web.md.
+// TestPromotionInBrowser follows the section "Other cutovers" of docs/guides/web.md.
 func TestPromotionInBrowser(t *testing.T) {
 	t.Parallel()
 	chromium := testkit.Browser(t)
@@ -186,7 +187,8 @@ server: {listen: %q, auth: {token_file: /etc/causeway/token}}
 	saved := browse(t, chromium, "promote.mjs", s.api.URL, "orders", siteToken)
 	require.NoError(t, json.Unmarshal([]byte(saved), &report))
 	require.Equal(t, planstate.Done, report.State)
-	require.Equal(t, cutover.Totals{Topics: 1, Partitions: 4, Groups: 1, ExactGroups: 1}, report.Totals)
+	want := cutover.Totals{Topics: 1, Partitions: 4, Groups: 1, ExactGroups: 1, RecoveryPoint: report.Totals.RecoveryPoint}
+	require.Equal(t, want, report.Totals)
 	s.awaitAPI("/api/v1/topics/orders", `"promoted":4`)
 	s.awaitAPI("/api/v1/topics/payments", `"mirroring":4`)
 
@@ -195,4 +197,35 @@ server: {listen: %q, auth: {token_file: /etc/causeway/token}}
 	saved = browse(t, chromium, "failback.mjs", s.api.URL, "orders", siteToken)
 	require.Equal(t, 6, strings.Count(saved, `"topic":"orders"`))
 	s.awaitAPI("/api/v1/topics/orders?route=default", `"mirroring":4`)
+}
+
+// TestFailoverInBrowser follows the section "Fail over" of docs/guides/web.md.
+func TestFailoverInBrowser(t *testing.T) {
+	t.Parallel()
+	chromium := testkit.Browser(t)
+	s := newSite(t, "guides/web.md")
+	source := inMemoryCluster(t, "a", "orders", "payments")
+	groups := []string{"audit", "billing", "fraud", "invoices", "ledger", "mail", "refunds", "search", "shipping", "tax"}
+	clients := kafkatest.NewSite(t, source.ListenAddrs())
+	for _, group := range groups {
+		for p := range int32(4) {
+			clients.Commit(group, "orders", p, int64(40+len(group)))
+		}
+	}
+	s.WriteFile("causeway.yaml", fmt.Sprintf(`route:
+  source: {name: sjc1, bootstrap: [%q]}
+  target: {name: dca1, bootstrap: [%q]}
+  topics: {include: [orders, payments]}
+  sync: {groups: {include: [".*"], interval: 1s}}
+server: {listen: %q}
+`, source.ListenAddrs()[0], inMemory(t, "b"), s.address))
+	s.start("mirror", command("causeway run --state state --config causeway.yaml"))
+	s.awaitAPI("/api/v1/groups", `"states":{"exact":10}`)
+	s.awaitRoute(func(r *status.Route) bool { return r.Failover == status.Ready && !r.RecoveryPoint.IsZero() })
+
+	source.Close()
+	s.awaitAPI("/api/v1/groups", `"states":{"earlier":10}`)
+	s.awaitRoute(func(r *status.Route) bool { return r.Unreachable == "source" && r.FailoverPossible })
+	browse(t, chromium, "failover.mjs", s.api.URL)
+	s.awaitAPI("/api/v1/topics/orders", `"promoted":4`)
 }

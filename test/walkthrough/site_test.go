@@ -115,6 +115,12 @@ func browse(t *testing.T, chromium, script string, args ...string) string {
 // inMemory starts an in-memory broker and returns its address. Each of the topics has four partitions and 200 records.
 func inMemory(t *testing.T, name string, topics ...string) string {
 	t.Helper()
+	return inMemoryCluster(t, name, topics...).ListenAddrs()[0]
+}
+
+// inMemoryCluster is like inMemory, for a test that stops the broker.
+func inMemoryCluster(t *testing.T, name string, topics ...string) *kfake.Cluster {
+	t.Helper()
 	options := []kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(name)}
 	if len(topics) > 0 {
 		options = append(options, kfake.SeedTopics(4, topics...))
@@ -125,7 +131,7 @@ func inMemory(t *testing.T, name string, topics ...string) string {
 	for _, topic := range topics {
 		require.EqualValues(t, 200, kafkatest.Load(t, c.ListenAddrs(), kafkatest.LoadOptions{Topic: topic, Records: 200}).Committed)
 	}
-	return c.ListenAddrs()[0]
+	return c
 }
 
 // portOf returns the port of HOST:PORT.

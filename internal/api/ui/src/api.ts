@@ -7,7 +7,7 @@ export type Schemas = components["schemas"];
 export type State = Schemas["RouteState"];
 export type Condition = Schemas["Condition"];
 export type Status = Omit<Schemas["Status"], "route"> & { route: Route };
-export type Route = Schemas["Route"] & { key: RouteKey };
+export type Route = Schemas["Route"] & { key: RouteKey; headline: string };
 export type RouteList = Omit<Schemas["RouteList"], "routes"> & { routes: RouteInfo[] };
 export type RouteInfo = Omit<Schemas["RouteInfo"], "status"> & { key: RouteKey; status: Status };
 export type Topic = Schemas["Topic"];
@@ -17,28 +17,31 @@ export type Worker = Schemas["Worker"];
 export type History = Schemas["History"];
 export type Configuration = operations["getConfig"]["responses"][200]["content"]["application/json"];
 
+/** Reports whether the route no longer copies a topic, which then has neither a lag nor a current recovery point. */
+export const hasMoved = (t: Topic): boolean => (t.states.promoted ?? 0) + (t.states.retired ?? 0) === t.partition_count;
+
 /** A page of a list. All lists have the same fields. */
 export type List<T> = Omit<Schemas["TopicList"], "items"> & { items: T[] };
 
-/** The conditions and alerts that the UI names. A test checks that each has a runbook entry. The server also sends others. */
-export type Code =
+/** The conditions and alerts that the UI names. A test checks that each has a runbook entry. */
+export type RunbookEntry =
   | "CausewayDataAtRisk"
   | "CausewayRecordsLost"
   | "cutover_in_progress"
-  | "failed_over"
   | "maintenance_needed"
   | "misconfigured"
   | "open_transaction"
   | "partition_halted"
-  | "promoted"
   | "records_lost"
   | "schema_differs"
   | "schemas_not_synced"
-  | "source_unreachable"
   | "state_unavailable"
   | "stranded_records"
   | "sync_failed"
   | "topic_not_mirrored";
+
+/** The reasons that decide which buttons the UI offers. A test checks that the server has each. */
+export type Reason = "failed_over" | "promoted" | "source_broker_unreachable" | "source_partition_offline" | "source_unreachable";
 
 /** An error response from the server, or a request that got no response from it (status 0). */
 export class ApiError extends Error {
@@ -80,7 +83,7 @@ let listed: RouteInfo[] = [];
 export function indexRoutes(list: Schemas["RouteList"]): RouteList {
   listed = list.routes.map((r, i) => {
     const key = routeQuery(r.name, list.routes[i - 1]?.name === r.name ? r.direction : undefined);
-    return { ...r, key, status: { ...r.status, route: { ...r.status.route, key } } };
+    return { ...r, key, status: { ...r.status, route: { ...r.status.route, key, headline: r.summary.headline } } };
   });
   return { ...list, routes: listed };
 }

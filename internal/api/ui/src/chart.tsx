@@ -4,7 +4,7 @@ import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { type History, now } from "./api";
-import { duration, minute } from "./format";
+import { duration, timeOfDay } from "./format";
 import { type RouteSample, recentSamples, usePoll } from "./polling";
 
 interface Props {
@@ -21,7 +21,8 @@ const scale = Array.from({ length: 13 }, (_, k) => [1, 2, 2.5, 5].map((m) => m *
 const steps = scale.filter(Number.isInteger); // integer ticks only, because fractions would be rounded in the labels
 const timeSteps = [0.5, 1, 2, 5, 10, 20, 60, 120, 300, 600, 1800, 3600, 7200, 21_600, ...steps.map((days) => days * 86_400)];
 
-const second = (seconds: number): string => new Date(seconds * 1000).toLocaleTimeString("en-GB");
+const second = (seconds: number): string => timeOfDay(seconds * 1000);
+const minute = (seconds: number): string => second(seconds).slice(0, 5);
 
 const color = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue(name);
 
@@ -43,7 +44,7 @@ function options(p: Props, width: number): uPlot.Options {
       { ...axis, values: (_u, at) => at.map(p.format), incrs: p.metric === "recovery_point_seconds" ? timeSteps : steps, size: 76, space: 24 },
     ],
     series: [
-      { label: "Time", value: (u, at) => newest(u, 0, at, second) },
+      { label: "Time (UTC)", value: (u, at) => newest(u, 0, at, second) },
       { label: p.name, stroke: color("--accent"), fill: color("--accent-tint"), width: 2, points: { show: false, filter: isolated, size: 4 }, value: (u, v) => newest(u, 1, v, p.format) },
     ],
   };

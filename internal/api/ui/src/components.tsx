@@ -1,10 +1,11 @@
 // Small components that several views share.
 import type { ComponentChildren, JSX } from "preact";
+import { useState } from "preact/hooks";
 import { type MirrorEvent, type ApiError, type State } from "./api";
-import { clock, count, plural } from "./format";
-import { now, routeTitle } from "./api";
+import { clock, count, plural, recoveryPoint, recoveryTime } from "./format";
+import { routeTitle } from "./api";
 import { routeLink } from "./router";
-import { RunbookLink, codeOfEvent } from "./runbook";
+import { RunbookLink, entryOfEvent } from "./runbook";
 
 /** Partition states, most severe first. */
 export const states: State[] = ["halted", "degraded", "unassigned", "suspended", "stopped", "starting", "padding", "draining", "paused", "promoted", "retired", "mirroring"];
@@ -113,6 +114,15 @@ export function Stat({ name, value, note }: { name: string; value: string; note?
   );
 }
 
+/** Shows the time before which the target has every record, and the age of the oldest missing record. */
+export function RecoveryPoint({ of }: { of: { recovery_point?: string; recovery_point_seconds: number } }): JSX.Element {
+  return (
+    <span title="The target has every record written before this time.">
+      {recoveryTime(of.recovery_point)} {of.recovery_point && of.recovery_point_seconds >= 1 && <small>({recoveryPoint(of.recovery_point_seconds)} ago)</small>}
+    </span>
+  );
+}
+
 export function Panel({ title, id, children, aside }: { title: string; id: string; children: ComponentChildren; aside?: ComponentChildren }): JSX.Element {
   return (
     <section class="panel" aria-labelledby={id}>
@@ -122,6 +132,17 @@ export function Panel({ title, id, children, aside }: { title: string; id: strin
       </header>
       {children}
     </section>
+  );
+}
+
+/** Collapsed details. Their content is built only while they are open. */
+export function Details({ title = "Details", children }: { title?: string; children: () => ComponentChildren }): JSX.Element {
+  const [open, setOpen] = useState(false);
+  return (
+    <details class="more" onToggle={(e) => setOpen(e.currentTarget.open)}>
+      <summary>{title}</summary>
+      {open && children()}
+    </details>
   );
 }
 
@@ -141,7 +162,7 @@ function reasons(e: MirrorEvent): string[] {
 export function EventLine({ of: e, withRoute }: { of: MirrorEvent; withRoute?: boolean }): JSX.Element {
   return (
     <li class={"event " + e.severity}>
-      <time dateTime={e.time}>{clock(e.time, new Date(now()))}</time>
+      <time dateTime={e.time}>{clock(e.time)}</time>
       <Badge state={e.severity} />
       <span class="event-text">
         {withRoute && <strong>{routeTitle(e.routeKey)} </strong>}
@@ -155,7 +176,7 @@ export function EventLine({ of: e, withRoute }: { of: MirrorEvent; withRoute?: b
         {e.actor && <strong>{e.actor} </strong>}
         {e.actor && e.message.startsWith(e.actor + " ") ? e.message.slice(e.actor.length) : e.message}
         {e.first_offset !== undefined && ` (offsets ${e.first_offset} to ${e.last_offset})`}{" "}
-        {(e.count ?? 1) > 1 && <span class="badge">{plural(e.count!, "time")}</span>} <RunbookLink code={codeOfEvent(e)} route={e.routeKey} />
+        {(e.count ?? 1) > 1 && <span class="badge">{plural(e.count!, "time")}</span>} <RunbookLink entry={entryOfEvent(e)} route={e.routeKey} />
         {reasons(e).map((reason) => (
           <span key={reason} class="reason">
             {reason}

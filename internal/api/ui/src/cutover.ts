@@ -3,13 +3,14 @@ import { type Schemas, post } from "./api";
 
 export type CutoverRequest = Schemas["CutoverRequest"];
 export type Plan = Schemas["Cutover"];
-export type Finding = Schemas["CutoverFinding"];
-export type Totals = Schemas["CutoverTotals"];
+export type Risk = Schemas["Risk"];
 export type Client = Schemas["GatewayClient"];
 export type Promotion = Schemas["Promotion"];
 export type Gap = Schemas["Gap"];
 export type Readiness = Schemas["FailoverReadiness"];
 export type Options = Pick<CutoverRequest, "kind" | "to" | "reverse" | "rebuild" | "accept">;
+
+export const reportLink = (id: string): string => "#/failover?id=" + encodeURIComponent(id);
 
 /** Makes the browser save the parts as one file. */
 export function save(name: string, parts: string[]): void {

@@ -1,16 +1,19 @@
 // The failover view: the readiness of the route, the form that starts a cutover, the known gaps, and the reports of earlier cutovers.
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { type ApiError, type List, type RouteInfo, clusterTimeoutMs, now, post, session } from "./api";
-import { Badge, Panel, Placeholder, Stat, WithCode } from "./components";
-import { type CutoverRequest, type Gap, type Options, type Plan, type Promotion, type Readiness, save, saveGaps } from "./cutover";
+import { type List, type RouteInfo, clusterTimeoutMs } from "./api";
+import { Badge, Details, Panel, Placeholder } from "./components";
+import { FailoverButton, propose } from "./confirm";
+import { type Gap, type Options, type Plan, type Promotion, type Readiness, reportLink, save, saveGaps } from "./cutover";
 import { ActionButton } from "./dialog";
-import { clock, exact, firstNames, plural, records, recoveryPoint } from "./format";
-import { ConditionLine, headline, sourceIsDown } from "./health";
-import { Denial, Login, useDenial } from "./login";
-import { Explained, PlanOffsets, PlanSummary, Table, Unchanged, exactGroups, notCounted, planTitle } from "./plan";
-import { usePoll } from "./polling";
+import { clock, exact, firstNames, plural, recoveryTime } from "./format";
+import { ConditionLine, RouteSummary, hasStandby, sourceIsDown } from "./health";
+import { useDenial, useRequest } from "./login";
+import { GroupTable, PlanClients, PlanDetails, UniqueRecords, planLevel, planTitle } from "./plan";
+import { refresh, usePoll } from "./polling";
 import type { ViewLocation } from "./router";
+import { type Level, SummaryView } from "./summary";
+import { Explained, SharedReasons, Table, sharedReasons } from "./table";
 
 const readinessPollMs = 10_000; // every request makes the leader read both clusters
 
@@ -63,22 +66,21 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
   },
 });
 
-/** Returns the request that starts a plan. A rebuild may delete exactly the records that the plan shows. */
-function confirmed(request: CutoverRequest, plan: Plan): CutoverRequest {
-  const mayRebuild = plan.kind === "rebuild" || plan.rebuild || request.accept?.includes("topic_rebuilt");
-  return mayRebuild ? { ...request, discard: plan.unique_records ?? [] } : request;
-}
-
-const reportLink = (id: string): string => "#/failover?id=" + encodeURIComponent(id);
-
 export function Failover({ info, loc }: { info: RouteInfo; loc: ViewLocation }): JSX.Element {
   const { status } = info;
-  if (status.role === "worker") return <p class="quiet">This is one worker of a deployment. Open a controller's web UI to promote or fail over.</p>;
+  if (status.role === "worker") {
+    return (
+      <>
+        <RouteSummary info={info} />
+        <p class="quiet">This is one worker of a deployment. Open a controller's web UI to promote or fail over.</p>
+      </>
+    );
+  }
   const id = loc.query.get("id");
-  if (id) return <Report key={id} id={id} route={info.name} />;
+  if (id) return <Report key={id} id={id} info={info} />;
   return (
     <>
-      <ReadinessPanel info={info} />
+      {hasStandby(info) ? <ReadinessSummary info={info} /> : <RouteSummary info={info} />}
       <CutoverForm key={loc.query.get("action")} info={info} preselected={loc.query.get("action") ?? ""} />
       <Gaps />
       <Promotions info={info} />
@@ -87,88 +89,55 @@ export function Failover({ info, loc }: { info: RouteInfo; loc: ViewLocation }):
   );
 }
 
-const verdicts = {
-  ready: "Everything on the source is covered, or is ignored by the configuration.",
-  "ready with limits": "No record would be lost or skipped beyond the recovery point. The items below need attention.",
-  "not ready": "A failover would lose or skip more than the recovery point shows, or lock applications out, or the mirror cannot tell.",
-};
+const readinessLevels: Partial<Record<Readiness["failover"], Level>> = { ready: "good", "ready with limits": "warn", "not ready": "bad" };
 
-function ReadinessPanel({ info }: { info: RouteInfo }): JSX.Element {
+/** Shows the summary of the route until the leader has read both clusters, which takes a while during an outage. */
+function ReadinessSummary({ info }: { info: RouteInfo }): JSX.Element {
   const { route } = info.status;
-  const { data: r, error } = usePoll<Readiness>(route.promoted || route.partial || route.failover === "not assessed" ? null : "readiness", readinessPollMs, clusterTimeoutMs);
-  if (route.promoted || route.failover === "") {
+  const { data: r, error } = usePoll<Readiness>("readiness", readinessPollMs, clusterTimeoutMs);
+  useEffect(refresh, [route.state, route.failover]); // otherwise this page would lag behind the others
+  const button = <FailoverButton info={info} urgent={sourceIsDown(route)} />;
+  if (!r) {
     return (
-      <Panel title="Nothing to fail over" id="readiness">
-        <p class="quiet">All topics are promoted, so this route no longer copies them.</p>
-      </Panel>
+      <>
+        <RouteSummary info={info} actions={button} />
+        {error && <p class="error-text">Failed to read the readiness: {error.message}</p>}
+      </>
     );
   }
-  if (route.failover === "not assessed") {
-    return (
-      <Panel title="Nothing to fail over" id="readiness" aside={<Badge state={route.failover} />}>
-        <p class="quiet">This direction has only copy-only topics, which have no readiness and no cutover.</p>
-        <ul class="problems">
-          {route.conditions
-            .filter((c) => c.code === "copy_only")
-            .map((c) => (
-              <ConditionLine key={c.scope} of={c} route={route.key} badge={c.severity} remedy />
-            ))}
-        </ul>
-      </Panel>
-    );
-  }
-  const outage = sourceIsDown(route);
-  const items = route.conditions.filter((c) => c.failover);
   return (
-    <Panel title={outage ? "If you fail over now" : `If ${info.source} were lost now`} id="readiness" aside={<Badge state={route.failover} />}>
-      <p class="outcome">{!route.failover_possible ? "A failover would not succeed now." : outage && "A failover would succeed now."}</p>
-      {!!route.failover_blockers?.length && <p>Blockers: {route.failover_blockers.join(", ")}</p>}
-      <p>{verdicts[route.failover]}</p>
-      <dl class="stats">
-        <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} />
-        <Stat name={"Not on " + info.target} value={records(r?.recovery_point_records ?? -1)} note={notCounted(r?.totals)} />
-        <Stat name="Consumer groups" value={!r ? "unknown" : r.group_sync ? exactGroups(r.totals) : "sync is off"} />
-        <Stat name="Config and ACL differences" value={exact(r?.differences?.length ?? -1)} />
-        {outage && <Stat name="Inventory last read" value={r?.inventory_read_at ? clock(r.inventory_read_at, new Date(now())) : "unknown"} />}
-      </dl>
-      <ul class="problems">
-        {items.map((c) => (
-          <ConditionLine key={c.code + c.scope} of={c} route={route.key} badge={c.failover!} remedy={c !== headline(route)} />
-        ))}
-      </ul>
-      {error && <p class="error-text">Failed to read the groups and the differences: {error.message}</p>}
-      <Table title="Groups that would not resume exactly" head={["Group", "State"]} rows={(r?.groups ?? []).map((g) => [g.group, <Explained state={g.state} reason={g.reason} />])} />
-      <Table title="Differences" head={["Difference", "Status"]} rows={(r?.differences ?? []).map((d) => [d.description, <Explained state={d.status} reason={d.reason} />])} />
-    </Panel>
+    <section aria-label="Readiness">
+      <SummaryView of={r.summary} level={readinessLevels[r.failover] ?? "ended"} route={info.key} actions={button}>
+        <Details>{() => <ReadinessDetails of={r} info={info} />}</Details>
+      </SummaryView>
+    </section>
   );
 }
 
-/** Runs one request at a time. `problem` shows its error, or the token prompt. */
-function useRequest(): { busy: boolean; run: (request: () => Promise<void>) => void; problem: JSX.Element } {
-  const [busy, setBusy] = useState(false);
-  const [failed, setFailed] = useState<{ error: ApiError; request: () => Promise<void> }>();
-  const run = (request: () => Promise<void>): void => {
-    setBusy(true);
-    setFailed(undefined);
-    request()
-      .catch((error: ApiError) => {
-        if (error.status === 401) session.token = "";
-        setFailed({ error, request });
-      })
-      .finally(() => setBusy(false));
-  };
-  const problem =
-    failed?.error.status === 401 ? (
-      <div onSubmit={() => run(failed.request)}>
-        <p>This action requires an API token.</p>
-        <Login rejected={failed.error.sentToken} />
-      </div>
-    ) : (
-      <p class="error-text" role="alert">
-        {failed?.error.message}
+function ReadinessDetails({ of: r, info }: { of: Readiness; info: RouteInfo }): JSX.Element {
+  const shared = sharedReasons(r.differences ?? [], (d) => d.description, (d) => [d.reason]);
+  return (
+    <>
+      <ul class="problems">
+        {r.problems.map((c) => (
+          <ConditionLine key={c.code + c.scope} of={c} route={info.key} badge={c.failover!} />
+        ))}
+      </ul>
+      <p>
+        <a href="#/topics?sort=-recovery_point_seconds">The recovery point of each topic</a>
       </p>
-    );
-  return { busy, run, problem };
+      <GroupTable title="Groups that would not resume exactly" groups={r.groups} />
+      <Table
+        title="Config and ACL differences"
+        head={["Difference", "Status"]}
+        items={r.differences}
+        name={(d) => d.description}
+        cells={(d) => [d.description, <Explained state={d.status} reason={d.reason} shared={shared} />]}
+      >
+        <SharedReasons of={shared} unit="difference" />
+      </Table>
+    </>
+  );
 }
 
 function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: string }): JSX.Element {
@@ -178,31 +147,18 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
   const [chosen, choose] = useState(Object.hasOwn(actions, preselected) ? preselected : undefined);
   const name = chosen ?? (route.promoted ? "failback" : sourceIsDown(route) ? "failover" : "promote");
   const action = actions[name]!;
-  // The request is kept with its plan, so that the confirmation starts exactly the cutover that is shown.
-  const [shown, setShown] = useState<{ request: CutoverRequest; plan: Plan }>();
-  const { busy, run, problem } = useRequest();
-  const denial = useDenial();
-  const send = (request: CutoverRequest, dryRun: boolean): void =>
-    run(async () => {
-      // The server chooses the direction, because the topics may have moved since the page was shown.
-      const plan = await post<Plan>("cutovers?route=" + encodeURIComponent(info.name), { ...request, dry_run: dryRun });
-      if (plan.id && plan.state !== "planned" && !plan.unchanged) location.hash = reportLink(plan.id);
-      else setShown({ request, plan });
-    });
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
     choose(name);
     const form = new FormData(event.target as HTMLFormElement);
     const pattern = String(form.get("topics")).trim();
-    send({ ...action.options, topics: pattern ? [pattern] : [], timeout_seconds: Number(form.get("timeout")), accept: action.options.accept ?? [] }, true);
+    const request = { ...action.options, topics: pattern ? [pattern] : [], timeout_seconds: Number(form.get("timeout")) };
+    propose({ info, verb: action.verb, request });
   };
-  // A warning is acceptable if the cutover would wait for it.
-  const findings = [...(shown?.plan.blockers ?? []), ...(shown?.plan.warnings ?? [])];
-  const acceptable = new Set(findings.filter((f) => f.acceptable && !shown?.request.accept?.includes(f.code)).map((f) => f.code));
   return (
     <Panel title="Start a cutover" id="cutover">
-      <form onSubmit={submit} onInput={() => setShown(undefined)}>
-        <fieldset class="filter" disabled={busy}>
+      <form onSubmit={submit}>
+        <div class="filter">
           <label>
             Action{" "}
             <select value={name} onInput={(e) => choose(e.currentTarget.value)}>
@@ -220,38 +176,9 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
             Timeout in seconds <input name="timeout" type="number" min="1" max="86400" defaultValue="300" required />
           </label>
           <button type="submit">Show the plan</button>
-        </fieldset>
-        <p class="quiet">{busy ? "Checking both clusters…" : action.effect}</p>
+        </div>
+        <p class="quiet">{action.effect}</p>
       </form>
-      {shown?.plan.unchanged && <Unchanged of={shown.plan} />}
-      {shown && !shown.plan.unchanged && (
-        <section aria-label="Plan">
-          <h3>Plan: {planTitle(shown.plan)}</h3>
-          <PlanSummary of={shown.plan} />
-          <div class="buttons">
-            <button type="button" onClick={() => setShown(undefined)}>
-              Cancel
-            </button>
-            {[...acceptable].map((code) => (
-              <button key={code} type="button" disabled={busy} onClick={() => send({ ...shown.request, accept: [...(shown.request.accept ?? []), code] }, true)}>
-                Accept {code}
-              </button>
-            ))}
-            <button
-              type="button"
-              class="destructive"
-              disabled={busy || Boolean(denial) || Boolean(shown.plan.blockers?.length)}
-              onClick={() => send(confirmed(shown.request, shown.plan), false)}
-            >
-              {action.verb} {plural(shown.plan.totals.topics, "topic")}
-              {shown.plan.gateways?.[0] && " and move the clients"}
-            </button>
-          </div>
-          <Denial />
-        </section>
-      )}
-      {problem}
-      {shown && <PlanOffsets of={shown.plan} />}
     </Panel>
   );
 }
@@ -288,18 +215,19 @@ function Gaps(): JSX.Element | null {
       />
     </span>
   );
-  const rows = gaps.map((g) => [
+  const cells = (g: Gap): string[] => [
     `${g.cluster_topic}-${g.partition}`,
     g.cluster,
     `${exact(g.from)} to ${g.to < 0 ? "unknown" : exact(g.to - 1)}`,
     g.kind + (g.inexact ? ", inexact" : ""),
-    g.accepted ? clock(g.accepted, new Date(now())) : "no",
-  ]);
+    g.accepted ? clock(g.accepted) : "no",
+  ];
   return (
     <Panel title="Known gaps" id="gaps" aside={aside}>
       {error && <p class="error-text">Failed to read the known gaps: {error.message}</p>}
-      <Table head={["Partition", "Only on", "Offsets", "Kind", "Accepted"]} rows={rows} />
-      {data?.next && <p class="quiet">Only the first {plural(rows.length, "gap")} are listed.</p>}
+      <Details title={`Details of ${data?.next ? "the first " : ""}${plural(gaps.length, "gap")}`}>
+        {() => <Table head={["Partition", "Only on", "Offsets", "Kind", "Accepted"]} items={gaps} cells={cells} />}
+      </Details>
       {problem}
     </Panel>
   );
@@ -308,16 +236,18 @@ function Gaps(): JSX.Element | null {
 function Promotions({ info }: { info: RouteInfo }): JSX.Element | null {
   const { data } = usePoll<List<Promotion>>("promotions?limit=1000", readinessPollMs);
   if (!data?.items.length) return null;
-  const rows = data.items.map((p) => [
+  const cells = (p: Promotion): string[] => [
     p.topic,
-    `${p.kind}, ${clock(p.at, new Date(now()))}`,
+    `${p.kind}, ${clock(p.at)}`,
+    recoveryTime(p.recovery_point),
     p.failed_back ? "yes" : p.retired ? "no; retired" : "no",
     p.stranded < 0 ? "unknown" : plural(p.stranded, "offset"),
-  ]);
+  ];
   return (
     <Panel title="Promoted topics" id="promotions">
-      <Table head={["Topic", "Cutover", "Mirrored back to " + info.source, "Not mirrored from " + info.source]} rows={rows} />
-      {data.next && <p class="quiet">Only the first {plural(rows.length, "topic")} are listed.</p>}
+      <Details title={`Details of ${data.next ? "the first " : ""}${plural(data.items.length, "topic")}`}>
+        {() => <Table head={["Topic", "Cutover", "Recovery point", "Mirrored back to " + info.source, "Not mirrored from " + info.source]} items={data.items} cells={cells} />}
+      </Details>
     </Panel>
   );
 }
@@ -325,18 +255,18 @@ function Promotions({ info }: { info: RouteInfo }): JSX.Element | null {
 function History(): JSX.Element | null {
   const { data } = usePoll<List<Plan>>("cutovers");
   if (!data?.items.length) return null;
-  const rows = data.items.map((p) => [<a href={reportLink(p.id)}>{planTitle(p)}</a>, <Badge state={p.state} />, p.started && clock(p.started, new Date(now())), firstNames(p.topics)]);
+  const cells = (p: Plan) => [<a href={reportLink(p.id)}>{planTitle(p)}</a>, <Badge state={p.state} />, p.started && clock(p.started), firstNames(p.topics)];
   return (
     <Panel title="Recent cutovers" id="cutovers">
-      <Table head={["Cutover", "State", "Started", "Topics"]} rows={rows.reverse()} />
+      <Table head={["Cutover", "State", "Started", "Topics"]} items={[...data.items].reverse()} cells={cells} />
     </Panel>
   );
 }
 
-function Report({ id, route }: { id: string; route: string }): JSX.Element {
+function Report({ id, info }: { id: string; info: RouteInfo }): JSX.Element {
   const [finished, setFinished] = useState<Plan>();
   const path = "cutovers/" + encodeURIComponent(id);
-  const query = "?route=" + encodeURIComponent(route); // either direction can have the plan
+  const query = "?route=" + encodeURIComponent(info.name); // either direction can have the plan
   const { data, error } = usePoll<Plan>(finished ? null : path + query, 1000);
   useEffect(() => {
     if (data && data.state !== "running") setFinished(data);
@@ -361,23 +291,27 @@ function Report({ id, route }: { id: string; route: string }): JSX.Element {
         Save the report
       </button>
     );
+  // The headline of a running plan says what it waits for. The details have the remedies.
+  const summary = p.state === "running" ? { headline: p.summary.headline } : p.summary;
   return (
-    <Panel title={planTitle(p)} id="report" aside={aside}>
-      <p role="status" class="outcome">
-        <Badge state={p.state} /> <WithCode text={p.state === "running" ? `The ${p.kind} continues if you close this page.` : p.state === "done" ? p.next : p.reason} />
-      </p>
-      {p.state !== "done" && p.next && (
-        <p>
-          For the topics that are finished: <WithCode text={p.next} />
-        </p>
-      )}
-      {p.gateways?.[0] && (
-        <p>
-          <a href="#/gateways">Show the gateways and their clients</a>
-        </p>
-      )}
-      <PlanSummary of={p} />
-      {(p.state === "done" || p.next) && <PlanOffsets of={p} />}
-    </Panel>
+    <section aria-label="Report">
+      <SummaryView of={summary} level={planLevel(p)} route={info.key} actions={[<Badge state={p.state} />, aside]}>
+        {p.state === "running" && <p class="quiet">The {p.kind} continues if you close this page.</p>}
+        {p.gateways?.[0] && (
+          <p>
+            <a href="#/gateways">Show the gateways and their clients</a>
+          </p>
+        )}
+        <Details>
+          {() => (
+            <>
+              <PlanDetails of={p} route={info.key} />
+              <UniqueRecords of={p} />
+              <PlanClients of={p} />
+            </>
+          )}
+        </Details>
+      </SummaryView>
+    </section>
   );
 }

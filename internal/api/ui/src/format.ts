@@ -1,4 +1,5 @@
 // Formatting of numbers, durations and times.
+import { now } from "./api";
 
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const significant = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
@@ -41,19 +42,19 @@ export function recoveryPoint(seconds: number): string {
   return seconds > 0 && seconds < 0.1 ? "< 0.1 s" : duration(seconds);
 }
 
-const two = (n: number): string => String(n).padStart(2, "0");
+/** Returns the time of day, such as "19:29:19". All times are in UTC, like those of the CLI and of the server's texts. */
+export const timeOfDay = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
 
-/** Formats a time in the browser's time zone. The date is omitted for today. */
-export function clock(text: string, today: Date): string {
-  const t = new Date(text);
-  const time = `${two(t.getHours())}:${two(t.getMinutes())}:${two(t.getSeconds())}`;
-  return t.toDateString() === today.toDateString() ? time : `${t.getFullYear()}-${two(t.getMonth() + 1)}-${two(t.getDate())} ${time}`;
+const date = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
+
+/** Formats a time, such as "19:29:19 UTC". The date is omitted for today. It rounds down, so a recovery point stays true. */
+export function clock(text: string): string {
+  const ms = Date.parse(text);
+  return (date(ms) === date(now()) ? "" : date(ms) + " ") + timeOfDay(ms) + " UTC";
 }
 
-export const minute = (seconds: number): string => {
-  const t = new Date(seconds * 1000);
-  return `${two(t.getHours())}:${two(t.getMinutes())}`;
-};
+/** Formats the time before which the target has every record. The server omits it if it is unknown. */
+export const recoveryTime = (text: string | undefined): string => (text ? clock(text) : "unknown");
 
 export const plural = (n: number, one: string, many = one + "s"): string => `${whole.format(n)} ${n === 1 ? one : many}`;
 
@@ -62,3 +63,5 @@ export const sentence = (text: string): string => text.charAt(0).toUpperCase() +
 
 /** Joins the first names of a list, and counts the others. `total` is the length of the list if `names` is only a part. */
 export const firstNames = (names: string[], total = names.length): string => names.slice(0, 10).join(", ") + (total > 10 ? ` and ${exact(total - 10)} more` : "");
+
+export const partitionName = (p: { topic: string; partition: number }): string => `${p.topic}-${p.partition}`;

@@ -3,10 +3,11 @@ import type { JSX } from "preact";
 import { type Schemas, now, type Status } from "./api";
 import { Badge, Pager, Panel, Placeholder, Stat } from "./components";
 import { ActionButton, type Action } from "./dialog";
-import { duration, exact } from "./format";
+import { duration, exact, partitionName } from "./format";
 import { usePoll } from "./polling";
 import { type ViewLocation, setQuery } from "./router";
 import { RunbookLink } from "./runbook";
+import { Explained, type Shared, SharedReasons, Table, sharedReasons } from "./table";
 import { Filter, Header } from "./topics";
 
 /** Sync states, most severe first. */
@@ -20,16 +21,16 @@ type Result = Pick<GroupStatus, "state" | "reason">;
 const size = 50;
 const shownTopics = 3;
 
-const columns: [string, string?][] = [["Group", "group"], ["State", "-state"], ["Topics"], ["Exact partitions", "-partition_count"], ["Last sync", "last_sync"]];
+const columns: [string, string?][] = [["Group", "group"], ["State", "-state"], ["Topics"], ["Exact partitions", "-partition_count"], ["Repeats at most"], ["Last sync", "last_sync"]];
 
 const groupPath = (group: string): string => "groups/" + encodeURIComponent(group);
 const since = (time: string | undefined): string => (time === undefined ? "–" : duration((now() - Date.parse(time)) / 1000) + " ago");
 
-function StateCell({ of }: { of: Result }): JSX.Element {
+function StateCell({ of, shared }: { of: Result; shared: Shared }): JSX.Element {
   return (
     <td data-label="State" class="whole">
-      <Badge state={of.state} /> {of.state === "failed" && <RunbookLink code="sync_failed" />}
-      {of.reason && <small class="reason">{of.reason}</small>}
+      <Badge state={of.state} /> {of.state === "failed" && <RunbookLink entry="sync_failed" />}
+      {of.reason && !shared.has(of.reason) && <small class="reason">{of.reason}</small>}
     </td>
   );
 }
@@ -51,6 +52,15 @@ export function Groups({ status, loc }: { status: Status; loc: ViewLocation }): 
       </Panel>
     );
   }
+  if (status.route.promoted && !data?.items.length) {
+    return (
+      <Panel title="Consumer groups" id="groups">
+        <p class="quiet">
+          All topics are promoted, so no group is synced. The <a href="#/failover">report of the cutover</a> shows where each group resumes.
+        </p>
+      </Panel>
+    );
+  }
   return (
     <>
       <Panel title="Group sync" id="group-sync">
@@ -61,7 +71,7 @@ export function Groups({ status, loc }: { status: Status; loc: ViewLocation }): 
         {data && data.items.length > 0 ? (
           <GroupTable groups={data.items} sort={sort} loc={loc} />
         ) : (
-          <Placeholder error={error} empty={data && (filter ? "No groups match the filter." : "No selected group has committed offsets on the source.")} />
+          <Placeholder error={error} empty={data && (filter ? "No groups match the filter." : noGroups(data))} />
         )}
         <Pager
           back={pages.length > 0}
@@ -73,6 +83,9 @@ export function Groups({ status, loc }: { status: Status; loc: ViewLocation }): 
     </>
   );
 }
+
+const noGroups = (list: GroupList): string =>
+  list.sync.last_round && list.sync.problems.length === 0 ? "No selected group has committed offsets in a mirrored topic." : "No groups are known.";
 
 function Summary({ of: sync }: { of: GroupList["sync"] }): JSX.Element {
   return (
@@ -96,8 +109,10 @@ function Summary({ of: sync }: { of: GroupList["sync"] }): JSX.Element {
 }
 
 function GroupTable({ groups, sort, loc }: { groups: GroupStatus[]; sort: string; loc: ViewLocation }): JSX.Element {
+  const shared = sharedReasons(groups, (g) => g.group, (g) => [g.reason]);
   return (
     <div class="scroll">
+      <SharedReasons of={shared} unit="group" />
       <table class="wide">
         <thead>
           <tr>
@@ -112,13 +127,16 @@ function GroupTable({ groups, sort, loc }: { groups: GroupStatus[]; sort: string
               <th scope="row" class="name">
                 <a href={"#/" + groupPath(g.group)}>{g.group}</a>
               </th>
-              <StateCell of={g} />
+              <StateCell of={g} shared={shared} />
               <td data-label="Topics" class="name whole">
                 {g.topics.slice(0, shownTopics).join(", ")}
                 {g.topics.length > shownTopics && ` and ${g.topics.length - shownTopics} more`}
               </td>
               <td data-label="Exact partitions" class="number">
                 {exact(g.exact_count)} of {exact(g.partition_count)}
+              </td>
+              <td data-label="Repeats at most" class="number">
+                {exact(g.repeats_at_most)}
               </td>
               <td data-label="Last sync" class="number">
                 {since(g.last_sync)}
@@ -146,51 +164,45 @@ const forceSync = (group: string): Action => ({
 export function Group({ name }: { name: string }): JSX.Element {
   const { data: group, error } = usePoll<GroupStatus>(groupPath(name));
   if (!group) return <Placeholder error={error} />;
+  const partitions = group.partitions ?? [];
+  const ownReason = (p: GroupPartition): string => (p.reason === group.reason ? "" : p.reason);
+  const shared = sharedReasons(partitions, partitionName, (p) => [ownReason(p)]);
   return (
     <Panel title="Offsets" id="offsets" aside={<ActionButton label="Force sync" action={() => forceSync(name)} />}>
       <p>
-        <Badge state={group.state} /> <span class="reason">{group.reason}</span>
+        <Badge state={group.state} /> <span class="reason">{group.reason}</span> {group.state === "failed" && <RunbookLink entry="sync_failed" />}
       </p>
-      <div class="scroll">
-        <table class="wide">
-          <thead>
-            <tr>
-              {["Partition", "Source offset", "Target offset", "State", "Last sync"].map((title) => (
-                <th key={title} scope="col">
-                  {title}
-                </th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {group.partitions?.map((p) => (
-              <PartitionRow key={`${p.topic}-${p.partition}`} of={p} />
-            ))}
-          </tbody>
-        </table>
-      </div>
+      {group.source_failure && group.source_failure.reason !== group.reason && <p class="quiet">The group cannot be read on the source: {group.source_failure.reason}</p>}
+      <dl class="stats">
+        <Stat name="Skips" value={exact(group.skips)} />
+        <Stat name="Repeats at most" value={exact(group.repeats_at_most)} />
+      </dl>
+      <Table
+        title="Partitions"
+        head={["Partition", "Source offset", "Target offset", "Repeats at most", "State", "Last sync"]}
+        items={partitions}
+        name={partitionName}
+        cells={(p) => [
+          <PartitionNames of={p} />,
+          exact(p.source_offset),
+          p.target_offset < 0 ? "–" : exact(p.target_offset),
+          exact(p.repeats_at_most),
+          <Explained state={p.state} reason={ownReason(p)} shared={shared} />,
+          since(p.last_sync),
+        ]}
+      >
+        <SharedReasons of={shared} unit="partition" />
+      </Table>
     </Panel>
   );
 }
 
-function PartitionRow({ of: p }: { of: GroupPartition }): JSX.Element {
-  const [source, target] = [`${p.topic}-${p.partition}`, `${p.target_topic}-${p.target_partition}`];
+function PartitionNames({ of: p }: { of: GroupPartition }): JSX.Element {
+  const target = `${p.target_topic}-${p.target_partition}`;
   return (
-    <tr>
-      <th scope="row" class="name">
-        {source}
-        {p.target_partition >= 0 && target !== source && <small>→ {target}</small>}
-      </th>
-      <td data-label="Source offset" class="number">
-        {exact(p.source_offset)}
-      </td>
-      <td data-label="Target offset" class="number">
-        {p.target_offset < 0 ? "–" : exact(p.target_offset)}
-      </td>
-      <StateCell of={p} />
-      <td data-label="Last sync" class="number">
-        {since(p.last_sync)}
-      </td>
-    </tr>
+    <>
+      {partitionName(p)}
+      {p.target_partition >= 0 && target !== partitionName(p) && <small>→ {target}</small>}
+    </>
   );
 }

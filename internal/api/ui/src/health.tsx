@@ -1,15 +1,12 @@
 // Displays the server's verdict. Nothing here decides whether a route is healthy: it only chooses colors and layout.
 import type { ComponentChildren, JSX } from "preact";
-import { type ApiError, type Code, type Condition, type Route, type RouteList, type Status, now, routeTitle } from "./api";
-import { Badge, WithCode } from "./components";
+import { type ApiError, type Condition, type Reason, type Route, type RouteInfo, type RouteList, now, routeTitle } from "./api";
+import { Badge, Details, WithCode } from "./components";
+import { FailoverButton } from "./confirm";
 import { clock, duration, firstNames, plural, sentence } from "./format";
 import { routeLink } from "./router";
 import { RunbookLink } from "./runbook";
-
-/** The colors of a route, worst first. */
-const levels = ["bad", "warn", "pending", "ended", "good"] as const;
-export type Level = (typeof levels)[number];
-export const levelSymbols: Record<Level, string> = { bad: "✕", warn: "!", pending: "…", ended: "■", good: "✓" };
+import { type Level, SummaryView, levelSymbols, levels } from "./summary";
 
 export function levelOf(r: Route): Level {
   if (r.healthy) return r.failover === "" ? "ended" : "good";
@@ -17,24 +14,28 @@ export function levelOf(r: Route): Level {
   return r.state === "starting" ? "pending" : "warn";
 }
 
-export const worstFirst = (a: Route, b: Route): number => levels.indexOf(levelOf(a)) - levels.indexOf(levelOf(b));
+/** If a cluster is lost, the routes from it come before the routes to it, because they can fail over. */
+export const worstFirst = (a: Route, b: Route): number =>
+  levels.indexOf(levelOf(a)) - levels.indexOf(levelOf(b)) || Number(sourceIsDown(b)) - Number(sourceIsDown(a));
 
-/** Returns the condition that the summary and the remedy of an unhealthy route describe. */
-export const headline = (r: Route): Condition | undefined => r.conditions.find((c) => c.severity !== "info");
+/** Returns the condition that the headline of an unhealthy route describes. */
+export const mainCondition = (r: Route): Condition | undefined => r.conditions.find((c) => c.severity !== "info");
 
 export const partitionCount = (r: Route): number => Object.values(r.partitions).reduce((a, b) => a + b, 0);
 
-export const summaryOf = (r: Route): string => r.summary || (r.healthy ? `healthy: ${plural(partitionCount(r), "partition")}` : r.state);
+const has = (r: Route, reason: Reason): boolean => r.conditions.some((c) => c.code === reason);
 
-const has = (r: Route, code: Code): boolean => r.conditions.some((c) => c.code === code);
-
-const sourceOutages = ["source_unreachable", "source_broker_unreachable", "source_partition_offline"];
+const sourceOutages: Reason[] = ["source_unreachable", "source_broker_unreachable", "source_partition_offline"];
 
 /** Reports whether the route has a condition whose remedy names a failover. */
-export const sourceIsDown = (r: Route): boolean => r.conditions.some((c) => sourceOutages.includes(c.code) && !c.workers);
+export const sourceIsDown = (r: Route): boolean => r.conditions.some((c) => sourceOutages.includes(c.code as Reason) && !c.workers);
 
-/** One line that says what happened and what to do. It appears on every view. The children are collapsed. */
-function Banner(p: { level: Level; summary: string; remedy?: string; actions?: ComponentChildren; more?: string; children?: ComponentChildren }): JSX.Element {
+/** Reports whether the route has topics that this process can fail over. */
+export const hasStandby = ({ status: { role, route } }: RouteInfo): boolean =>
+  role === "controller" && !route.promoted && !route.partial && route.failover !== "" && route.failover !== "not assessed";
+
+/** One line that says what happened. It appears on every view that has no summary. */
+function Banner(p: { level: Level; summary: string; remedy?: string; actions?: ComponentChildren }): JSX.Element {
   return (
     <div class={"health " + p.level}>
       <div class="incident">
@@ -46,33 +47,28 @@ function Banner(p: { level: Level; summary: string; remedy?: string; actions?: C
         </p>
         {p.actions}
       </div>
-      {p.children && (
-        <details>
-          <summary>Details{p.more}</summary>
-          {p.children}
-        </details>
-      )}
     </div>
   );
 }
 
-export function RouteBanner({ status, prefix = "" }: { status: Status; prefix?: string }): JSX.Element {
+/** The cutovers that fit the state of a route. */
+function RouteButtons({ info }: { info: RouteInfo }): JSX.Element {
+  const { status } = info;
   const r = status.route;
-  const main = headline(r);
-  const others = r.conditions.filter((c) => c !== main && c.severity !== "info").length;
   const failover = routeLink(r.key, "#/failover");
-  const actions = (
+  return (
     <>
       {r.partial && <Badge state="partial view" title={`This page shows only the partitions of the process ${status.id}.`} />}
-      {has(r, "cutover_in_progress") && <a {...failover}>A cutover is running</a>}
-      {sourceIsDown(r) && r.failover_possible && (
-        <a class="button" {...failover}>
-          Fail over…
+      {r.healthy && r.failover === "not ready" && (
+        <a class="badge bad" {...failover}>
+          ✕ not ready for a failover
         </a>
       )}
+      {r.conditions.some((c) => c.condition === "cutover_in_progress") && <a {...failover}>A cutover is running</a>}
+      {sourceIsDown(r) && hasStandby(info) && <FailoverButton info={info} urgent />}
       {(has(r, "failed_over") || has(r, "promoted")) && status.role === "controller" && (
         <>
-          <a class="button" {...failover}>
+          <a class="button" {...routeLink(r.key, "#/failover?action=failback")}>
             Fail back…
           </a>
           <a class="button" {...routeLink(r.key, "#/failover?action=retire")}>
@@ -80,28 +76,64 @@ export function RouteBanner({ status, prefix = "" }: { status: Status; prefix?: 
           </a>
         </>
       )}
-      <RunbookLink code={main?.condition} route={r.key} />
     </>
-  );
-  return (
-    <Banner level={levelOf(r)} summary={prefix + summaryOf(r)} remedy={r.remedy} actions={actions} more={others > 0 ? ` and ${plural(others, "other problem")}` : ""}>
-      {r.conditions.length > 0 && <Conditions of={r.conditions} route={r.key} explained={main} />}
-    </Banner>
   );
 }
 
-/** The banner of all routes together. It describes the worst route. */
-export function DeploymentBanner({ of: { healthy, routes, problem } }: { of: RouteList }): JSX.Element {
-  if (routes.length === 1 && !problem) return <RouteBanner status={routes[0]!.status} />;
-  const unhealthy = routes.map((r) => r.status).filter((s) => !s.route.healthy);
-  const [worst] = unhealthy.sort((a, b) => worstFirst(a.route, b.route));
+export function RouteBanner({ info, prefix = "" }: { info: RouteInfo; prefix?: string }): JSX.Element {
+  const r = info.status.route;
+  const actions = (
+    <>
+      {!r.healthy && <a {...routeLink(r.key)}>What to do</a>}
+      <RouteButtons info={info} />
+    </>
+  );
+  return <Banner level={levelOf(r)} summary={prefix + r.headline} actions={actions} />;
+}
+
+/** The server's summary of a route. All conditions, with their reasons, are in its details. */
+export function RouteSummary({ info, named, actions }: { info: RouteInfo; named?: boolean; actions?: ComponentChildren }): JSX.Element {
+  const r = info.status.route;
+  const conditions = (): JSX.Element => (
+    <ul class="problems">
+      {r.conditions.map((c) => (
+        <ConditionLine key={c.code + c.scope} of={c} route={r.key} badge={c.severity} />
+      ))}
+    </ul>
+  );
+  return (
+    <SummaryView of={info.summary} level={levelOf(r)} subject={named ? routeTitle(r.key) : undefined} route={r.key} actions={actions ?? <RouteButtons info={info} />}>
+      {r.conditions.length > 0 && <Details>{conditions}</Details>}
+    </SummaryView>
+  );
+}
+
+const maxSummaries = 3; // the table of routes has the others
+
+/** The state of all routes together: one line about the worst route, or with `full`, the summaries of the worst routes. */
+export function DeploymentBanner({ of: { healthy, routes, problem }, full }: { of: RouteList; full: boolean }): JSX.Element {
+  const unhealthy = routes.filter((r) => !r.status.route.healthy).sort((a, b) => worstFirst(a.status.route, b.status.route));
+  const [worst] = unhealthy;
+  if (routes.length === 1 && !problem) return <RouteBanner info={routes[0]!} />;
   if (worst) {
-    const prefix = `${unhealthy.length} of ${plural(routes.length, "route")} ${unhealthy.length === 1 ? "is" : "are"} not healthy. ${routeTitle(worst.route.key)}: `;
-    return <RouteBanner status={worst} prefix={prefix} />;
+    const count = `${unhealthy.length} of ${plural(routes.length, "route")} ${unhealthy.length === 1 ? "is" : "are"} not healthy.`;
+    if (!full) return <RouteBanner info={worst} prefix={`${count} ${routeTitle(worst.key)}: `} />;
+    return (
+      <>
+        <h2 class="count">{count}</h2>
+        {unhealthy.slice(0, maxSummaries).map((r) => (
+          <RouteSummary key={r.key} info={r} named />
+        ))}
+      </>
+    );
   }
-  if (problem) return <Banner level="warn" summary="the list of routes may be incomplete" remedy={sentence(problem)} actions={<RunbookLink code="misconfigured" />} />;
+  if (problem) return <RoutesUnknown problem={problem} />;
   if (routes.length === 0) return <Banner level="warn" summary="there are no routes" remedy="Nothing is mirrored." />;
   return healthy ? <Banner level="good" summary={`all ${routes.length} routes are healthy`} /> : <Banner level="warn" summary="the deployment is not healthy" />;
+}
+
+export function RoutesUnknown({ problem }: { problem: string }): JSX.Element {
+  return <Banner level="warn" summary="the list of routes may be incomplete" remedy={sentence(problem)} actions={<RunbookLink entry="misconfigured" />} />;
 }
 
 /** The banner while there is no verdict. `at` is the time of the last one, in seconds. */
@@ -111,34 +143,24 @@ export function UnknownBanner({ error, at }: { error: ApiError | undefined; at: 
   return <Banner level="bad" summary={"status unknown: " + error.message} remedy={"Check the process that serves this page, or open another process." + age} />;
 }
 
-/** Lists conditions with their details. The remedy of the condition `explained` is already on the page. */
-export function Conditions({ of, route, explained }: { of: Condition[]; route: string; explained?: Condition | undefined }): JSX.Element {
-  return (
-    <ul class="problems">
-      {of.map((c) => (
-        <ConditionLine key={c.code + c.scope} of={c} route={route} badge={c.severity} remedy={c !== explained} />
-      ))}
-    </ul>
-  );
-}
-
-export function ConditionLine({ of: c, route, badge, remedy }: { of: Condition; route: string; badge: string; remedy: boolean }): JSX.Element {
+/** A condition with its reason and its remedy, for the details of a summary. */
+export function ConditionLine({ of: c, route, badge }: { of: Condition; route: string; badge: string }): JSX.Element {
   const facts = [
     c.subjects && c.subjects.length > 1 && `${plural(c.count ?? 0, c.scope)}: ${firstNames(c.subjects, c.count)}`,
     c.workers && "reported by " + firstNames(c.workers),
-    c.since && "since " + clock(c.since, new Date(now())),
+    c.since && "since " + clock(c.since),
   ];
   return (
     <li>
       <Badge state={badge} />
       <span class="reason">
-        {sentence(c.summary ?? c.code)} {remedy && c.remedy && <WithCode text={"Remedy: " + c.remedy} />}
+        {sentence(c.summary ?? c.condition)} {c.remedy && <WithCode text={"Remedy: " + c.remedy} />}
         <small class="reason">{c.message}</small>
         <small class="reason">
-          <code>{c.code}</code> {facts.filter(Boolean).join("; ")}
+          reason <code>{c.code}</code> {facts.filter(Boolean).join("; ")}
         </small>
       </span>
-      {remedy && <RunbookLink code={c.condition} route={route} />}
+      <RunbookLink entry={c.condition} route={route} named />
     </li>
   );
 }

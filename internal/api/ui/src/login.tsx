@@ -1,7 +1,7 @@
 // The token prompt, and the name and role of the caller. The server enforces the roles; the UI only explains them.
 import { type JSX, createContext } from "preact";
 import { useContext, useId, useRef, useState } from "preact/hooks";
-import { session } from "./api";
+import { type ApiError, session } from "./api";
 import { type Caller, refresh } from "./polling";
 
 export const CallerContext = createContext<Caller | undefined>(undefined);
@@ -81,4 +81,32 @@ export function Login({ rejected }: { rejected: boolean }): JSX.Element {
       </button>
     </form>
   );
+}
+
+/** Runs one request at a time. `problem` shows its error, or the token prompt. */
+export function useRequest(): { busy: boolean; run: (request: () => Promise<void>) => void; problem: JSX.Element } {
+  const [busy, setBusy] = useState(false);
+  const [failed, setFailed] = useState<{ error: ApiError; request: () => Promise<void> }>();
+  const run = (request: () => Promise<void>): void => {
+    setBusy(true);
+    setFailed(undefined);
+    request()
+      .catch((error: ApiError) => {
+        if (error.status === 401) session.token = "";
+        setFailed({ error, request });
+      })
+      .finally(() => setBusy(false));
+  };
+  const problem =
+    failed?.error.status === 401 ? (
+      <div onSubmit={() => run(failed.request)}>
+        <p>This action requires an API token.</p>
+        <Login rejected={failed.error.sentToken} />
+      </div>
+    ) : (
+      <p class="error-text" role="alert">
+        {failed?.error.message}
+      </p>
+    );
+  return { busy, run, problem };
 }

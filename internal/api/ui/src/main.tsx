@@ -4,11 +4,12 @@ import { render } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { ActionDialog } from "./dialog";
 import type { RouteInfo, Status, Worker } from "./api";
+import { CutoverDialog } from "./confirm";
 import { Config } from "./config";
 import { Events } from "./events";
 import { Failover } from "./failover";
 import { Gateways } from "./gateways";
-import { DeploymentBanner, RouteBanner, UnknownBanner, partitionCount } from "./health";
+import { DeploymentBanner, RouteBanner, RouteSummary, RoutesUnknown, UnknownBanner, hasStandby, partitionCount, sourceIsDown } from "./health";
 import { Group, Groups } from "./groups";
 import { type PollResult, useCaller, useRoutes, useWorkers } from "./polling";
 import { Account, CallerContext, Denial, Login } from "./login";
@@ -101,10 +102,13 @@ function Page(): JSX.Element {
           <p>Enter an API token to view this mirror.</p>
         ) : !routes.data ? (
           <UnknownBanner error={routes.error} at={routes.last?.at} />
-        ) : info && !routes.data.problem ? (
-          <RouteBanner status={info.status} />
+        ) : info ? (
+          <>
+            {routes.data.problem && <RoutesUnknown problem={routes.data.problem} />}
+            <RouteHealth info={info} view={view} />
+          </>
         ) : (
-          <DeploymentBanner of={routes.data} />
+          <DeploymentBanner of={routes.data} full={view === ""} />
         )}
         <Denial />
         <h1 ref={heading} tabIndex={-1} class={loc.path.length > 1 ? undefined : "visually-hidden"}>
@@ -132,8 +136,17 @@ function Page(): JSX.Element {
         )}
       </footer>
       <ActionDialog />
+      <CutoverDialog loc={loc} />
     </CallerContext.Provider>
   );
+}
+
+/** Shows the state of the selected route above a view. The failover view has its own summary, which covers an outage. */
+function RouteHealth({ info, view }: { info: RouteInfo; view: string }): JSX.Element | null {
+  if (view === "" || view === "overview" || info.status.route.state === "failed") return <RouteSummary info={info} />;
+  const { route } = info.status;
+  const hasOwnSummary = view === "failover" && (route.healthy || sourceIsDown(route) || !hasStandby(info));
+  return hasOwnSummary ? null : <RouteBanner info={info} />;
 }
 
 /** Shows a view for all routes together, or asks for a route if the view needs one. */
@@ -158,7 +171,7 @@ function View({ info, loc }: { info: RouteInfo; loc: ViewLocation }): JSX.Elemen
   const workers = useWorkersOf(status);
   const [view = "", name] = loc.path;
   if (view === "config") return <Config info={info} />;
-  if (status.route.state === "failed") return null; // the route serves no requests, and the banner has the reason
+  if (status.route.state === "failed") return null; // the route serves no requests, and its summary has the reason
   if (view === "" || view === "overview") return <Overview info={info} workers={workers} />;
   if (view === "topics" && name !== undefined) return <Topic key={name} name={name} status={status} workers={workers.data ?? []} loc={loc} />;
   if (view === "topics") return <Topics status={status} loc={loc} />;

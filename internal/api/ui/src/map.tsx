@@ -2,7 +2,8 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Route, RouteList } from "./api";
-import { levelOf, levelSymbols, summaryOf, worstFirst } from "./health";
+import { levelOf, worstFirst } from "./health";
+import { levelSymbols } from "./summary";
 import { type Box, arrowPaths, connect, placeClusters, placeLabel } from "./layout";
 import { routeLink } from "./router";
 
@@ -97,7 +98,7 @@ export function RouteMap({ list }: { list: RouteList }): JSX.Element {
 /** An arrow of one route opens that route. An arrow of several routes filters the route list. */
 const linkProps = (link: Link) => (link.routes.length === 1 ? routeLink(link.routes[0]!.key) : { href: "#/?filter=" + encodeURIComponent(direction(link)) });
 
-const describe = (link: Link): string => [direction(link), ...link.routes.slice(0, 10).map((r) => `${r.name}: ${summaryOf(r)}`)].join("\n");
+const describe = (link: Link): string => [direction(link), ...link.routes.slice(0, 10).map((r) => `${r.name}: ${r.headline}`)].join("\n");
 
 const Rectangle = ({ of, radius }: { of: Box; radius: number }): JSX.Element => (
   <rect x={of.x - of.width / 2} y={of.y - of.height / 2} width={of.width} height={of.height} rx={radius} />

@@ -1,4 +1,4 @@
-// The overview: current problems first, then the route's totals, charts and recent events.
+// The overview, below the summary of the route: halted partitions, and then the route's totals, charts and recent events.
 import type { JSX } from "preact";
 import { ActionButton } from "./dialog";
 import type { List, Partition, RouteInfo, Topic, Worker } from "./api";
@@ -21,15 +21,7 @@ export function Overview({ info, workers }: { info: RouteInfo; workers: PollResu
       <Panel title="Route" id="route">
         <RouteDiagram info={info} workers={workers} />
         <dl class="stats">
-          {route.promoted ? (
-            <Stat name="Recovery point" value="none" note="this route copies nothing" />
-          ) : (
-            <>
-              <Stat name="Lag" value={records(route.lag_records)} />
-              <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} note="age of the oldest missing record" />
-              <Stat name="Failover" value={route.failover} />
-            </>
-          )}
+          {!route.promoted && <Stat name="Lag" value={records(route.lag_records)} />}
           {route.held_back_records > 0 && <Stat name="Held back" value={records(route.held_back_records)} note="by open transactions on the source" />}
           {route.padding && (
             <Stat
@@ -54,8 +46,8 @@ export function Overview({ info, workers }: { info: RouteInfo; workers: PollResu
         </dl>
       </Panel>
       <div class="columns three">
-        <Panel title="Recovery point" id="recovery-point">
-          <Chart metric="recovery_point_seconds" name="Recovery point" format={recoveryPoint} live={(m) => m.recoveryPoint} />
+        <Panel title="Recovery point age" id="recovery-point">
+          <Chart metric="recovery_point_seconds" name="Age" format={recoveryPoint} live={(m) => m.recoveryPoint} />
         </Panel>
         <Panel title="Lag" id="lag">
           <Chart metric="lag_records" name="Lag (records)" format={count} live={(m) => m.lag} />

@@ -1,13 +1,14 @@
 // The first view: the map of clusters and routes, and the list of routes with their actions.
 import type { JSX } from "preact";
 import { type RouteInfo, type RouteList, selectedRoute } from "./api";
-import { Badge, Panel } from "./components";
+import { Badge, Panel, RecoveryPoint } from "./components";
 import { type Action, ActionButton } from "./dialog";
-import { bytesPerSecond, count, recoveryPoint } from "./format";
-import { headline, levelOf, levelSymbols, summaryOf, worstFirst } from "./health";
+import { bytesPerSecond, count } from "./format";
+import { levelOf, mainCondition, worstFirst } from "./health";
 import { RouteMap, direction } from "./map";
 import { type ViewLocation, routeLink, selectRoute, setQuery } from "./router";
 import { RunbookLink } from "./runbook";
+import { levelSymbols } from "./summary";
 
 const routePath = (name: string): string => "routes/" + encodeURIComponent(name);
 
@@ -138,13 +139,13 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
                 <small>{direction(r)}</small>
               </th>
               <td class="whole">
-                <span class={"badge " + levelOf(route)}>
-                  <span aria-hidden="true">{levelSymbols[levelOf(route)]}</span> {route.state}
+                <span class={"badge " + levelOf(route)} aria-hidden="true">
+                  {levelSymbols[levelOf(route)]}
                 </span>{" "}
-                <span class="reason">{summaryOf(route)}</span> {route.partial && <Badge state="partial view" />} <RunbookLink code={headline(route)?.condition} route={r.key} />
+                <span class="reason">{route.headline}</span> {route.partial && <Badge state="partial view" />} <RunbookLink entry={mainCondition(route)?.condition} route={r.key} />
               </td>
               <td data-label="Recovery point" class="number">
-                {route.promoted ? "–" : recoveryPoint(route.recovery_point_seconds)}
+                {route.promoted ? "–" : <RecoveryPoint of={route} />}
               </td>
               <td data-label="Lag" class="number">
                 {route.promoted ? "–" : count(route.lag_records)}

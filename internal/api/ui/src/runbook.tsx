@@ -3,10 +3,10 @@
 import { Lexer, type MarkedToken, type Token } from "marked";
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { type Code, type MirrorEvent, selectedName, selectedRoute } from "./api";
+import { type MirrorEvent, type RunbookEntry, selectedName, selectedRoute } from "./api";
 import { routeLink } from "./router";
 
-const eventCodes: Partial<Record<MirrorEvent["type"], Code>> = {
+const eventEntries: Partial<Record<MirrorEvent["type"], RunbookEntry>> = {
   range_skipped: "CausewayRecordsLost",
   target_changed: "records_lost",
   source_diverged: "records_lost",
@@ -32,14 +32,14 @@ const eventCodes: Partial<Record<MirrorEvent["type"], Code>> = {
 };
 
 /** Returns the name of the runbook entry for an event, if the event is a problem that has an entry. */
-export const codeOfEvent = (e: MirrorEvent): Code | undefined => (e.severity === "info" ? undefined : eventCodes[e.type]);
+export const entryOfEvent = (e: MirrorEvent): RunbookEntry | undefined => (e.severity === "info" ? undefined : eventEntries[e.type]);
 
-/** Links to the runbook entry of a condition or an alert, for the given route or else the selected one. It renders nothing without a code. */
-export function RunbookLink({ code, route }: { code: string | undefined; route?: string }): JSX.Element | null {
-  if (!code) return null;
+/** Links to the runbook entry of a condition, for the given route or else the selected one. `named` shows the condition. */
+export function RunbookLink({ entry, route, named }: { entry: string | undefined; route?: string; named?: boolean }): JSX.Element | null {
+  if (!entry) return null;
   return (
-    <a class="runbook-link" {...routeLink(route ?? selectedRoute(), "#/runbook?entry=" + code.toLowerCase())} title={"Runbook entry " + code}>
-      Runbook
+    <a class="runbook-link" {...routeLink(route ?? selectedRoute(), "#/runbook?entry=" + entry.toLowerCase())} title={"Runbook entry " + entry}>
+      {named ? entry : "Runbook"}
     </a>
   );
 }

@@ -1,6 +1,6 @@
 // The schemas view: both schema registries, and the state of each subject on the standby.
 import type { JSX } from "preact";
-import type { Code, Schemas, Status } from "./api";
+import type { RunbookEntry, Schemas, Status } from "./api";
 import { Badge, Pager, Panel, Placeholder, Stat } from "./components";
 import { duration, exact } from "./format";
 import { usePoll } from "./polling";
@@ -16,7 +16,7 @@ type Registry = Schemas["SchemaRegistry"];
 const states: Schemas["SubjectState"][] = ["conflict", "changed", "failed", "pending", "not_selected", "relocated", "differs", "synced"];
 
 /** The runbook entries of the states that can need an operator. */
-const codes: Partial<Record<Subject["state"], Code>> = {
+const entries: Partial<Record<Subject["state"], RunbookEntry>> = {
   conflict: "schemas_not_synced",
   changed: "schemas_not_synced",
   failed: "schemas_not_synced",
@@ -109,7 +109,7 @@ function ReadError({ side, error }: { side: string; error: string | undefined })
   if (!error) return null;
   return (
     <p class="error-text">
-      The {side} registry cannot be read: {error} <RunbookLink code="sync_failed" />
+      The {side} registry cannot be read: {error} <RunbookLink entry="sync_failed" />
     </p>
   );
 }
@@ -149,7 +149,7 @@ function SubjectRow({ of: subject }: { of: Subject }): JSX.Element {
         {renamed && <small class="reason">→ {subject.target_subject}</small>}
       </th>
       <td data-label="State" class="whole">
-        <Badge state={subject.state} /> <RunbookLink code={codes[subject.state]} />
+        <Badge state={subject.state} /> <RunbookLink entry={entries[subject.state]} />
         {subject.reason && <small class="reason">{subject.reason}</small>}
       </td>
       <td data-label="Topic">{subject.topic ? <a href={"#/topics/" + encodeURIComponent(subject.topic)}>{subject.topic}</a> : "–"}</td>

@@ -18,9 +18,15 @@ export function Sync({ status, loc }: { status: Status; loc: ViewLocation }): JS
   const filter = loc.query.get("filter") ?? "";
   const pages = (loc.query.get("after") ?? "").split("\n").filter(Boolean); // cursors of the pages visited so far
   const query = new URLSearchParams({ limit: String(size), filter, sort: "status", after: pages.at(-1) ?? "" });
-  const { data, error } = usePoll<Plan>(status.role === "worker" ? null : "sync/plan?" + query.toString(), pollMs, clusterTimeoutMs);
+  const { data, error } = usePoll<Plan>(status.role === "worker" || status.route.promoted ? null : "sync/plan?" + query.toString(), pollMs, clusterTimeoutMs);
   if (status.role === "worker") return <p class="quiet">This is one worker of a deployment. Open a controller's web UI to see the sync plan.</p>;
-  const empty = filter ? "No differences match the filter." : "No differences were found.";
+  if (status.route.promoted) {
+    return (
+      <Panel title="Sync plan" id="sync">
+        <p class="quiet">All topics are promoted, so their configs and ACLs are no longer synced.</p>
+      </Panel>
+    );
+  }
   return (
     <Panel title="Sync plan" id="sync">
       {data && (
@@ -39,7 +45,7 @@ export function Sync({ status, loc }: { status: Status; loc: ViewLocation }): JS
           <input type="search" defaultValue={filter} placeholder="text, then Enter" onChange={(e) => setQuery(loc, { filter: e.currentTarget.value, after: "" }, true)} />
         </label>
       </div>
-      {data && data.items.length > 0 ? <Changes plan={data} /> : <Placeholder error={error} empty={data && empty} />}
+      {data && data.items.length > 0 ? <Changes plan={data} /> : <Placeholder error={error} empty={data ? noDifferences(data, filter) : "Comparing both clusters…"} />}
       <Pager
         back={pages.length > 0}
         next={Boolean(data?.next)}
@@ -48,6 +54,13 @@ export function Sync({ status, loc }: { status: Status; loc: ViewLocation }): JS
       />
     </Panel>
   );
+}
+
+/** Explains an empty list. It names only what was compared. */
+function noDifferences(plan: Plan, filter: string): string {
+  const compared = [!plan.configs.error && "topic configs", !plan.acls.error && "ACLs"].filter(Boolean).join(" and ");
+  if (!compared) return "The differences are unknown.";
+  return filter ? "No differences match the filter." : `No differences were found in the ${compared}.`;
 }
 
 function summary(s: SyncState): string {
@@ -59,7 +72,7 @@ function ReadError({ name, of }: { name: string; of: SyncState }): JSX.Element |
   if (!of.error) return null;
   return (
     <p class={of.enabled ? "error-text" : "quiet"}>
-      {name} cannot be compared: {of.error} {of.enabled && <RunbookLink code="sync_failed" />}
+      {name} cannot be compared: {of.error} {of.enabled && <RunbookLink entry="sync_failed" />}
     </p>
   );
 }
@@ -83,7 +96,7 @@ function Changes({ plan }: { plan: Plan }): JSX.Element {
               <th scope="row">{c.kind === "acls" ? "ACL" : "Topic " + c.topic}</th>
               <td data-label="Change">{describe(c)}</td>
               <td data-label="Status">
-                <Badge state={c.status} /> {c.status === "blocked" && <RunbookLink code="sync_failed" />}
+                <Badge state={c.status} /> {c.status === "blocked" && <RunbookLink entry="sync_failed" />}
                 <small class="reason">{c.reason || (plan[c.kind].enabled ? "" : "applied if sync is enabled")}</small>
               </td>
             </tr>

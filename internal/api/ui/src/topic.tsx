@@ -1,13 +1,14 @@
 // The view of one topic and its partitions.
 import type { JSX } from "preact";
 import { ActionButton } from "./dialog";
-import type { List, Partition, Status, Topic as TopicTotals, Worker } from "./api";
+import { type List, type Partition, type Status, type Topic as TopicTotals, type Worker, hasMoved } from "./api";
 import { Chart } from "./chart";
 import { DeadLetters } from "./deadletters";
 import * as actions from "./actions";
-import { bytes, bytesPerSecond, count, exact, firstNames, perSecond, plural, records, recoveryPoint } from "./format";
+import { bytes, bytesPerSecond, count, exact, perSecond, records, recoveryPoint, recoveryTime } from "./format";
 import { usePoll } from "./polling";
 import { Badge, Stat, Placeholder, Pager, Panel, StateBar } from "./components";
+import { type Shared, SharedReasons, sharedReasons } from "./table";
 import { Header } from "./topics";
 import { type ViewLocation, setQuery } from "./router";
 import { RunbookLink } from "./runbook";
@@ -18,7 +19,7 @@ const columns: [string, string?][] = [
   ["Partition", "topic"],
   ["State", "state"],
   ["Lag", "-lag_records"],
-  ["Recovery point", "-recovery_point_seconds"],
+  ["Recovery point age", "-recovery_point_seconds"],
   ["Records", "-records_per_second"],
   ["Acked / log end offset"],
   ["Worker"],
@@ -34,22 +35,22 @@ export function Topic({ name, status, workers, loc }: { name: string; status: St
   const { data: topic, error: topicError } = usePoll<List<TopicTotals>>("topics?topic=" + encodeURIComponent(name));
   const totals = topic?.items[0];
   if (topic && !totals) return <Placeholder error={topicError} empty={`Topic “${name}” is not mirrored here.`} />;
-  const shared = sharedReasons(data?.items ?? []);
+  const shared = sharedReasons(data?.items ?? [], (p) => String(p.partition), reasons);
   return (
     <>
       <Panel title="Topic" id="topic" aside={<TopicActions name={name} can={can} />}>
         {totals ? <Totals of={totals} /> : <Placeholder error={topicError} />}
       </Panel>
       <div class="columns">
-        <Panel title="Recovery point" id="recovery-point">
-          <Chart metric="recovery_point_seconds" topic={name} name="Recovery point" format={recoveryPoint} />
+        <Panel title="Recovery point age" id="recovery-point">
+          <Chart metric="recovery_point_seconds" topic={name} name="Age" format={recoveryPoint} />
         </Panel>
         <Panel title="Lag" id="lag">
           <Chart metric="lag_records" topic={name} name="Lag (records)" format={count} />
         </Panel>
       </div>
       <Panel title="Partitions" id="partitions">
-        <SharedReasons of={shared} />
+        <SharedReasons of={shared} unit="partition" />
         {data ? (
           <div class="scroll">
             <table class="wide">
@@ -99,8 +100,8 @@ function Totals({ of: t }: { of: TopicTotals }): JSX.Element {
   return (
     <>
       <dl class="stats">
-        <Stat name="Lag" value={records(t.lag_records)} />
-        <Stat name="Recovery point" value={recoveryPoint(t.recovery_point_seconds)} note="age of the oldest missing record" />
+        {!hasMoved(t) && <Stat name="Lag" value={records(t.lag_records)} />}
+        {!hasMoved(t) && <Stat name="Recovery point" value={recoveryTime(t.recovery_point)} note={t.recovery_point && "the target has every record written before this time"} />}
         <Stat name="Records" value={perSecond(t.records_per_second)} />
         <Stat name="Bytes" value={bytesPerSecond(t.bytes_per_second)} />
         <Stat name="Target topic" value={t.target_topic || "unknown"} note={t.origin && `origin: ${t.origin}`} />
@@ -113,28 +114,8 @@ function Totals({ of: t }: { of: TopicTotals }): JSX.Element {
 /** Returns the texts that explain the state of a partition. */
 const reasons = (p: Partition): string[] => [...new Set([p.reason, p.risk, p.reason.includes(p.last_error) ? "" : "last error: " + p.last_error])].filter(Boolean);
 
-/** Returns the texts that several partitions have, each with the numbers of these partitions. */
-function sharedReasons(partitions: Partition[]): Map<string, string[]> {
-  const found = new Map<string, string[]>();
-  for (const p of partitions) for (const text of reasons(p)) found.set(text, [...(found.get(text) ?? []), String(p.partition)]);
-  return new Map([...found].filter(([, numbers]) => numbers.length > 1));
-}
-
-function SharedReasons({ of }: { of: Map<string, string[]> }): JSX.Element {
-  return (
-    <ul class="problems">
-      {[...of].map(([text, numbers]) => (
-        <li key={text}>
-          <span class="reason">
-            <strong>{plural(numbers.length, "partition")}</strong> ({firstNames(numbers)}): {text}
-          </span>
-        </li>
-      ))}
-    </ul>
-  );
-}
-
-function Row({ of: p, can, workers, shared }: { of: Partition; can: actions.Capabilities; workers: Worker[]; shared: Map<string, string[]> }): JSX.Element {
+function Row({ of: p, can, workers, shared }: { of: Partition; can: actions.Capabilities; workers: Worker[]; shared: Shared }): JSX.Element {
+  const moved = p.state === "promoted" || p.state === "retired";
   return (
     <tr>
       <th scope="row">
@@ -142,7 +123,7 @@ function Row({ of: p, can, workers, shared }: { of: Partition; can: actions.Capa
         {p.target_partition !== p.partition && <small>→ {p.target_partition}</small>}
       </th>
       <td data-label="State" class="whole">
-        <Badge state={p.state} /> <RunbookLink code={p.conditions?.find((c) => c.severity !== "info")?.condition} />
+        <Badge state={p.state} /> <RunbookLink entry={p.conditions?.find((c) => c.severity !== "info")?.condition} />
         {reasons(p).map((text) => !shared.has(text) && <small key={text} class="reason">{text}</small>)}
         {p.held_back_records > 0 && <small class="reason">{records(p.held_back_records)} held back by an open transaction</small>}
         {p.padding && <progress aria-label={`Padding of partition ${p.partition}`} value={p.padding.reached - p.padding.from} max={p.padding.to - p.padding.from} />}
@@ -150,16 +131,16 @@ function Row({ of: p, can, workers, shared }: { of: Partition; can: actions.Capa
         {p.spilled_bytes > 0 && <small class="reason">{bytes(p.spilled_bytes)} spilled to disk</small>}
       </td>
       <td data-label="Lag" class="number" title={exact(p.lag_records)}>
-        {count(p.lag_records)}
+        {moved ? "–" : count(p.lag_records)}
       </td>
-      <td data-label="Recovery point" class="number">
-        {recoveryPoint(p.recovery_point_seconds)}
+      <td data-label="Recovery point age" class="number">
+        {moved ? "–" : recoveryPoint(p.recovery_point_seconds)}
       </td>
       <td data-label="Records" class="number">
         {perSecond(p.records_per_second)}
       </td>
       <td data-label="Acked / end" class="number whole">
-        {exact(p.acked)} / {exact(p.source_end)}
+        {exact(p.acked)} / {exact(p.lag_records < 0 ? -1 : p.source_end) /* without a lag, it is only the last known one */}
       </td>
       <td data-label="Worker" class="number">{p.worker || "–"}</td>
       {can.topics && (

@@ -2,11 +2,11 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { ActionButton } from "./dialog";
-import type { List, Status, Topic } from "./api";
+import { type List, type Status, type Topic, hasMoved } from "./api";
 import { addTopic, capabilities } from "./actions";
-import { bytesPerSecond, count, exact, perSecond, recoveryPoint } from "./format";
+import { bytesPerSecond, count, exact, perSecond } from "./format";
 import { usePoll } from "./polling";
-import { Placeholder, Pager, Panel, Spark, StateCounts, states } from "./components";
+import { Placeholder, Pager, Panel, RecoveryPoint, Spark, StateCounts, states } from "./components";
 import { type ViewLocation, setQuery } from "./router";
 
 const size = 50;
@@ -97,13 +97,13 @@ function Table({ loc, sort, topics }: { loc: ViewLocation; sort: string; topics:
                 <StateCounts of={t.states} />
               </td>
               <td data-label="Lag" class="number" title={exact(t.lag_records)}>
-                {count(t.lag_records)}
+                {hasMoved(t) ? "–" : count(t.lag_records)}
               </td>
               <td data-label="Lag (15 min)">
                 <Spark of={t.trend ?? []} />
               </td>
               <td data-label="Recovery point" class="number">
-                {recoveryPoint(t.recovery_point_seconds)}
+                {hasMoved(t) ? "–" : <RecoveryPoint of={t} />}
               </td>
               <td data-label="Records" class="number">
                 {perSecond(t.records_per_second)}
