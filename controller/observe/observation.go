@@ -174,8 +174,7 @@ func (o *Observation) RecoveryPoint(topic string, proven time.Time) time.Time {
 	for n := range count {
 		p := route.Partition{Topic: topic, Partition: n}
 		checkpoint, started := o.Started(p)
-		changed := started && checkpoint.Fit(o.Source.StateOf(p), offsets.LogState{}).Source != offsets.LogUnchanged
-		if changed || o.TargetLost(p) {
+		if o.LogChanged(p) {
 			return time.Time{}
 		}
 		log := o.Source.Of(p)
@@ -219,6 +218,12 @@ func (o *Observation) TargetLost(p route.Partition) bool {
 	fit := c.Fit(offsets.LogState{}, o.Target.StateOf(o.TargetOf(p))) // a change of the source loses no copied record
 	reported := o.Status.Partitions.Find(p)
 	return reported != nil && reported.TargetLost() || c.LostOffsets > 0 || started && fit.Target != offsets.LogUnchanged
+}
+
+// LogChanged reports whether the checkpoint of a partition no longer fits the log of either cluster.
+func (o *Observation) LogChanged(p route.Partition) bool {
+	c, started := o.Started(p)
+	return o.TargetLost(p) || started && c.Fit(o.Source.StateOf(p), offsets.LogState{}).Source != offsets.LogUnchanged
 }
 
 // DeletedOnTarget returns the offsets that the source still has, and whose copies lie before the log start offset of the

@@ -14,6 +14,9 @@ type Comparison struct {
 	Differences Observation
 	// Blockers lists why a failover would be refused or would wait. It needs only the target.
 	Blockers Observation
+	// ChangedLogs lists the topics with a log that was truncated or recreated since its checkpoint. The worker of a paused
+	// partition does not notice that.
+	ChangedLogs []string
 }
 
 // differences returns the differences that no other component has reported.

@@ -49,11 +49,10 @@ type proofs struct {
 	hidesPromoted bool
 }
 
-// voidsProofs reports whether a condition shows that the target may lack records that it has acknowledged, or that the
-// offsets of a partition refer to another log.
+// voidsProofs reports whether a condition shows that the target may lack records that it has acknowledged.
 func voidsProofs(code Code) bool {
 	return code == TargetDeletedRecords || code == TargetLostRecords || code == TargetMayLackRecords ||
-		code == TopicRecreated || code == LogTruncated || code == RebuildIncomplete || code == RebuildInterrupted
+		code == RebuildIncomplete || code == RebuildInterrupted
 }
 
 // lacksTopics reports whether a condition shows a topic that should have a copy, and that may not be assigned.
@@ -75,6 +74,9 @@ func (s *Status) setRecoveryPoint(facts *Facts, conditions []Condition) {
 	s.returning = facts.Returning
 	s.hidesPromoted = facts.Last != nil && facts.Last.Partitions[StatePromoted] > 0
 	s.void = map[string]bool{}
+	for _, topic := range facts.Comparison.ChangedLogs {
+		s.void[topic] = true
+	}
 	for i := range conditions {
 		c := &conditions[i]
 		if voidsProofs(c.Code) {

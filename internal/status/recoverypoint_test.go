@@ -45,6 +45,7 @@ func TestRecoveryPoints(t *testing.T) {
 		"oversized record":     {changes{has(RecordTooLarge)}, 9, 9, 7, 9},
 		"diverged source":      {changes{has(SourceDiverged), stored}, unknown, unknown, 7, unknown},
 		"loss on the target":   {changes{has(TargetMayLackRecords), stored}, unknown, unknown, 7, unknown},
+		"loss while paused":    {changes{func(f *Facts) { f.Comparison.ChangedLogs = []string{"audit"} }}, unknown, unknown, 7, unknown},
 		"failed over":          {changes{promoted(FailedOver)}, 7, 900, 7, 900},
 		"retired":              {changes{promoted(Retired)}, 7, 900, 7, 7},
 		"restart in an outage": {changes{stored, func(f *Facts) { f.Expected, f.Listed = nil, Listed{} }}, 60, 60, 60, 60},

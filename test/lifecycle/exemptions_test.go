@@ -172,6 +172,13 @@ func exemptions() []exemption {
 			},
 		},
 		{
+			name:    "loss-hidden-by-writes",
+			classes: "before-recovery-point",
+			scope:   "the copies that the standby has lost, if another producer has also written to its topic",
+			limit:   "concepts/failure-policies.md#what-the-offsets-cannot-show",
+			applies: func(_ *world, f flaw) bool { return f.record.copyLost && f.topic.had("written-standby") },
+		},
+		{
 			name:    "continued-after-loss",
 			classes: "lost-copy-skipped",
 			scope:   "the copies that the standby has lost, in a run with a kill",

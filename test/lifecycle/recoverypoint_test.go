@@ -30,13 +30,19 @@ func (c claimCounts) String() string {
 	return strings.Join(parts, ", ")
 }
 
+// mirroredBy reports whether the recovery point of a direction covers the topic. If a repeated failback ends early, its topic
+// is failed over again.
+func (t *topic) mirroredBy(direction string) bool {
+	return t.route == direction && t.replicated() && (!t.stopped || t.stoppedBy == rebuildCopy)
+}
+
 // checkStatusPoints checks the recovery points of both directions. The model must be current.
 func (w *world) checkStatusPoints() {
 	if w.racing || w.moving() {
 		return
 	}
 	for _, direction := range []string{forward, backward} {
-		mirrored := slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t.route != direction || !t.replicated() })
+		mirrored := slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return !t.mirroredBy(direction) })
 		if len(mirrored) == 0 {
 			continue
 		}
@@ -50,7 +56,7 @@ func (w *world) checkStatusPoints() {
 // checkDryRunPoints checks the recovery points in the dry run of a promote or a failover.
 func (w *world) checkDryRunPoints(s selection, dryRun *plan) {
 	for _, t := range w.selected(s) {
-		if t.replicated() && t.route == dryRun.Direction {
+		if t.mirroredBy(dryRun.Direction) {
 			w.checkPoints("dry-run", t, dryRun.recoveryPoints(), nil)
 		}
 	}

@@ -77,6 +77,7 @@ type assessment struct {
 	observed    *observe.Observation // the result of Observer.Updated
 	differences finding.Set
 	ofFailover  finding.Set
+	changedLogs []string // see status.Comparison
 }
 
 // NewComparer returns a Comparer. It does no I/O.
@@ -234,6 +235,7 @@ func (c *Comparer) Comparison(assigned []string, refusals finding.Set) (result s
 	assessed := c.assess(known)
 	observed := assessed.observed.WithGroups(c.deps.Groups())
 
+	result.ChangedLogs = assessed.changedLogs
 	result.Blockers.ValidUntil = known.validUntil
 	result.Differences.ValidUntil = known.validUntil
 	for _, name := range slices.Concat(assigned, observed.Names()) {
@@ -288,6 +290,12 @@ func (c *Comparer) assess(known *evidence) *assessment {
 		differences: append(differences, except(known.earlier(observed), differences)...),
 		ofFailover:  check.FailoverOfLogs(observed, c.policy(), false),
 	}
+	for _, p := range observed.Partitions {
+		if observed.LogChanged(p) {
+			next.changedLogs = append(next.changedLogs, p.Topic)
+		}
+	}
+	next.changedLogs = slices.Compact(next.changedLogs)
 	c.assessed.Store(next)
 	return next
 }
