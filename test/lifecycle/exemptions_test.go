@@ -175,7 +175,7 @@ func exemptions() []exemption {
 			name:    "loss-hidden-by-writes",
 			classes: "before-recovery-point",
 			scope:   "the copies that the standby has lost, if another producer has also written to its topic",
-			limit:   "concepts/failure-policies.md#what-the-offsets-cannot-show",
+			limit:   "concepts/limits.md#assumptions-about-a-standby",
 			applies: func(_ *world, f flaw) bool { return f.record.copyLost && f.topic.had("written-standby") },
 		},
 		{
