@@ -965,8 +965,10 @@ func (c *cutover) leavesBehind(g *gateway) bool {
 // validUpTo returns the highest offset that an application may have stored outside Kafka.
 func (c *cutover) validUpTo(t *topic, partition int) int64 {
 	offset := int64(math.MaxInt64)
-	_, text, _ := strings.Cut(strings.Join(c.warnings["stored_offsets_ahead"], " "), fmt.Sprintf("%s-%d (offset ", t.name, partition))
-	_, _ = fmt.Sscanf(text, "%d", &offset) // without a warning, every offset is valid
+	pattern := regexp.MustCompile(fmt.Sprintf(`%s-%d\b[^(]*\(offset (\d+)`, t.name, partition)) // partitions may share an offset
+	if match := pattern.FindStringSubmatch(strings.Join(c.warnings["stored_offsets_ahead"], " ")); match != nil {
+		_, _ = fmt.Sscanf(match[1], "%d", &offset) // without a warning, every offset is valid
+	}
 	return offset
 }
 
