@@ -117,7 +117,7 @@ groups:
           or (sum by (job, route, direction, type) (increase(causeway_error_events_total{type="target_changed"}[15m]) > 0
           or (causeway_error_events_total{type="target_changed"}
           unless causeway_error_events_total{type="target_changed"} == last_over_time(causeway_error_events_total{type="target_changed"}[1d] offset 15m))) > 0
-          unless on (job, route, direction) max_over_time(ALERTS{alertname="CausewayRouteError",alertstate="firing",condition="records_lost"}[15m]))
+          unless on (job, route, direction) max_over_time(ALERTS{alertname="CausewayRouteError",alertstate="firing",condition="data_loss"}[15m]))
         for: 1m
         labels: {severity: critical}
         annotations:

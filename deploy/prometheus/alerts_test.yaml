@@ -267,14 +267,14 @@ tests:
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "1x19 0x4 1x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="records_lost",code="target_lost_records",severity="error"}', values: "_x20 1x4 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="data_loss",code="target_lost_records",severity="error"}', values: "_x20 1x4 stale"}
       - {series: 'causeway_error_events_total{job="causeway",instance="c1",route="r",type="target_changed"}', values: "0x19 1x40"}
       - {series: 'causeway_error_events_total{job="causeway",instance="c1",route="s",type="target_changed"}', values: "0x19 1x40"}
     promql_expr_test:
       - eval_time: 22m
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayRouteError",route="r",condition="records_lost"}', value: 1}
+          - {labels: '{alertname="CausewayRouteError",route="r",condition="data_loss"}', value: 1}
           - {labels: '{alertname="CausewayRecordsLost",route="s",type="target_changed"}', value: 1}
       - eval_time: 30m
         expr: *firing

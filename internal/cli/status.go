@@ -32,7 +32,7 @@ var errUnhealthy = errors.New("not healthy")
 type statusView struct {
 	api.RouteList
 
-	// Details has an entry for each route, with --details.
+	// Details has an entry for each route, except in a table without --details.
 	Details []routeDetails `json:"details,omitempty"`
 }
 
@@ -46,12 +46,13 @@ type routeDetails struct {
 
 func newStatus() *cobra.Command {
 	var details bool
-	cmd := query[*statusView]{
+	var cmd *cobra.Command
+	cmd = query[*statusView]{
 		use:   "status",
 		short: "Show the health and the failover readiness of all routes",
 		flags: func(set *pflag.FlagSet) { detailsFlag(set, &details) },
 		get: func(ctx context.Context, c *client.Client, _ []string) (*statusView, error) {
-			return getStatus(ctx, c, details)
+			return getStatus(ctx, c, details || flagText(cmd, "output") != "table")
 		},
 		table:   statusRows,
 		verdict: (*statusView).verdict,

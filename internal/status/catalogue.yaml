@@ -268,7 +268,7 @@
   remedy: >-
     Save the records that still exist with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept
     --route ROUTE`. Accepted `surplus` records stay on {target}. To delete them instead, run `causeway topics rebuild
-    TOPIC --export-stranded FILE --route ROUTE`.
+    TOPIC --export-stranded FILE --route ROUTE`. If others write to the topic on purpose, declare it `shared`.
   ignorable: true
   cases:
     exported: The command saves them to {file} first.
@@ -385,7 +385,7 @@
   records: true
   errors: [CORRUPT_BATCH, CORRUPT_MESSAGE, MEMORY_LIMIT]
 - code: source_truncated
-  condition: records_lost
+  condition: data_loss
   severity: error
   summary: halted, because {source} deleted records before they were copied
   remedy: >-
@@ -394,7 +394,7 @@
   records: true
   errors: [OFFSET_OUT_OF_RANGE]
 - code: source_diverged
-  condition: records_lost
+  condition: data_loss
   severity: error
   summary: halted, because {source} has lost records that were already copied
   remedy: >-
@@ -404,7 +404,7 @@
   records: true
   errors: [DIVERGING_EPOCH]
 - code: source_topic_recreated
-  condition: records_lost
+  condition: data_loss
   severity: error
   summary: halted, because the source topic was deleted or recreated
   remedy: >-
@@ -414,7 +414,7 @@
   records: true
   errors: [TOPIC_RECREATED]
 - code: target_lost_records
-  condition: records_lost
+  condition: data_loss
   severity: error
   summary: halted, because {target} has lost records
   remedy: >-
@@ -568,7 +568,7 @@
   records: true
   explains: [topics_unknown, nothing_mirrored]
 - code: target_may_lack_records
-  condition: records_lost
+  condition: data_loss
   severity: error
   summary: "{target} appears to have lost records"
   remedy: >-
@@ -576,7 +576,7 @@
   state: degraded
   records: true
 - code: target_deleted_records
-  condition: records_lost
+  condition: data_loss
   severity: error
   summary: "{target} has deleted records that {source} retains"
   remedy: >-
@@ -1430,7 +1430,7 @@
     Use `causeway promote --reverse --to TARGET --route ROUTE`, which leaves no record on {source}. If only a worker
     reaches {source}, first repair the leader's connection, or stop the leader so that another process leads.
 - code: topic_recreated
-  condition: records_lost
+  condition: data_loss
   severity: error
   summary: topics were deleted or recreated, so their recorded offsets are invalid
   remedy: >-
@@ -1454,7 +1454,7 @@
       If the applications use these topics on {target}, run `causeway failback --topics TOPIC --route ROUTE`. After the undo,
       their copies stay on {target}, and are not mirrored.
 - code: log_truncated
-  condition: records_lost
+  condition: data_loss
   severity: error
   summary: logs end before their recorded offsets
   remedy: >-
@@ -1831,7 +1831,7 @@
   remedy: >-
     Fix the cause that the message names.
 - code: cutover_offsets_rewound
-  condition: records_lost
+  condition: data_loss
   severity: error
   summary: a cluster has lost mirrored records, so the cutover offsets are earlier than recorded
   remedy: >-
@@ -1877,7 +1877,7 @@
   remedy: >-
     First move their clients back to {target} with `causeway promote --reverse --to TARGET --route ROUTE`.
 - code: stranded_unrecoverable
-  condition: records_lost
+  condition: data_loss
   severity: warning
   summary: the records that {source} had not mirrored are lost
   remedy: >-
@@ -2114,7 +2114,7 @@
   remedy: >-
     Change the limit with `causeway topics limit TOPIC --bytes-per-second RATE --route ROUTE` if the lag is too high.
 - code: records_skipped
-  condition: records_lost
+  condition: data_loss
   severity: info
   summary: records were skipped
   remedy: >-

@@ -31,7 +31,7 @@
       action: >-
         `causeway partitions list --filter halted` shows each cause. Fix it, or choose a
         [failure policy](../concepts/failure-policies.md). The records wait on the source.
-    - name: records_lost
+    - name: data_loss
       summary: A cluster has lost records, a topic was recreated, or the mirror has skipped records.
       action: >-
         Find out which cluster has the records that you need, before you reset a partition or rebuild a topic. The remedy

@@ -9,9 +9,6 @@ import (
 // steps and no offsets, so a test that reads those needs the flag. The journeys test the summaries.
 func WithDetails(args []string) []string {
 	line := strings.Join(args, " ") + " "
-	if strings.HasPrefix(line, "status ") && slices.Contains(args, "-o") { // the flag would only add long lists
-		return args
-	}
 	for _, command := range []string{
 		"status", "promote", "failover", "failback", "topics rebuild", "cutovers undo", "cutovers retire", "cutovers describe",
 	} {

@@ -32,7 +32,7 @@ export type RunbookEntry =
   | "misconfigured"
   | "open_transaction"
   | "partition_halted"
-  | "records_lost"
+  | "data_loss"
   | "schema_differs"
   | "schemas_not_synced"
   | "state_unavailable"

@@ -8,10 +8,10 @@ import { routeLink } from "./router";
 
 const eventEntries: Partial<Record<MirrorEvent["type"], RunbookEntry>> = {
   range_skipped: "CausewayRecordsLost",
-  target_changed: "records_lost",
-  source_diverged: "records_lost",
-  source_truncated: "records_lost",
-  topic_recreated: "records_lost",
+  target_changed: "data_loss",
+  source_diverged: "data_loss",
+  source_truncated: "data_loss",
+  topic_recreated: "data_loss",
   topic_deleted: "topic_not_mirrored",
   checkpoint_missing: "CausewayDataAtRisk",
   duplicates_possible: "CausewayDataAtRisk",
