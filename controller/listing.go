@@ -3,12 +3,9 @@ package controller
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -21,12 +18,6 @@ type Listing struct {
 
 	// At is the time before the latest request that has succeeded. It is zero if the source has not responded in this term.
 	At time.Time
-	// CreatedAfter has the partitions that were created in this term, each with a time at which it did not exist yet. Such
-	// a partition has that recovery point until it has caught up.
-	CreatedAfter map[route.Partition]time.Time
-
-	counts   map[string]int32    // the partition counts of the source at the time At
-	assigned *coordination.State // after the response
 }
 
 // Listing returns the latest Listing. Call it before Term.State.
@@ -62,10 +53,6 @@ func (s *Selection) recordListing(start time.Time, counts map[string]int32) {
 		return p.Blocking && !p.Deleted
 	})
 	state := s.cluster.State()
-	selected := func(topic string) bool {
-		_, mirrored := state.Topics[topic]
-		return mirrored || s.WouldMirror(topic)
-	}
 	grown := false
 	for name, count := range counts {
 		if topic, mirrored := state.Topics[name]; mirrored {
@@ -75,13 +62,7 @@ func (s *Selection) recordListing(start time.Time, counts map[string]int32) {
 		}
 	}
 
-	next := &Listing{
-		Listed:       last.Listed,
-		At:           start,
-		CreatedAfter: last.createdSince(counts, selected),
-		counts:       counts,
-		assigned:     state,
-	}
+	next := &Listing{Listed: last.Listed, At: start}
 	if !grown {
 		next.Partitions = start
 	}
@@ -89,22 +70,4 @@ func (s *Selection) recordListing(start time.Time, counts map[string]int32) {
 		next.Topics = start
 	}
 	s.listing.Store(next)
-}
-
-// createdSince returns CreatedAfter for the listing that follows l.
-func (l *Listing) createdSince(counts map[string]int32, selected func(topic string) bool) map[route.Partition]time.Time {
-	if l.At.IsZero() || maps.Equal(counts, l.counts) {
-		return l.CreatedAfter
-	}
-
-	created := maps.Collect(maps.All(l.CreatedAfter))
-	maps.DeleteFunc(created, func(p route.Partition, _ time.Time) bool { return p.Partition >= counts[p.Topic] })
-	for name, count := range counts {
-		// An assigned partition is not new, even if a broker with old metadata has omitted it.
-		known := max(l.counts[name], l.assigned.Topics[name].Partitions)
-		for n := known; n < count && selected(name); n++ {
-			created[route.Partition{Topic: name, Partition: n}] = l.At
-		}
-	}
-	return created
 }

@@ -92,7 +92,7 @@ func (f *flusher) observeForFailover(ctx context.Context, try *attempt) (*observ
 const (
 	// groupSyncTimeout is how long a failover waits for a round of group sync. It is below the timeout of the API.
 	groupSyncTimeout = 20 * time.Second
-	// shortGroupSyncTimeout applies instead if the operator has accepted groups_not_checked.
+	// shortGroupSyncTimeout applies instead if the operator has accepted the risk not_checked.
 	shortGroupSyncTimeout = 250 * time.Millisecond
 )
 

@@ -3,18 +3,16 @@ package cutover
 import (
 	"slices"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The values of Partition.NotCounted.
+// The values of Partition.NotCounted, apart from those of check.LeftOut.
 const (
-	beforeStart   = "records before the start position"
-	filtered      = "any filtered records"
 	expired       = "any old records that have expired in the copy"
-	acceptedGaps  = "accepted gaps"
 	differentKeys = "keys that may differ"
 	cleanedKeys   = "any differences that compaction has hidden"
 	unattributed  = "any duplicates or records of other producers in the copy"
@@ -26,9 +24,8 @@ const (
 // LeftOut returns the values of NotCounted that name records which the target lacks. The others are differences that
 // nothing has shown, or that lose no record.
 func (t *Totals) LeftOut() []string {
-	return slices.DeleteFunc(slices.Clone(t.NotCounted), func(text string) bool {
-		return !slices.Contains([]string{beforeStart, filtered, expired, acceptedGaps, differentKeys, uncompared, withoutCopy}, text)
-	})
+	losesNothing := []string{cleanedKeys, unattributed, outlived}
+	return slices.DeleteFunc(slices.Clone(t.NotCounted), func(text string) bool { return slices.Contains(losesNothing, text) })
 }
 
 // withDifferences adds what the target lacks before the cutover offsets to partitions, in place. observed may be nil.
@@ -38,35 +35,19 @@ func withDifferences(parts []Partition, observed *observe.Observation) []Partiti
 	}
 	for i := range parts {
 		part := &parts[i]
-		var accepted bool
-		part.InGaps, accepted = offsetsInGaps(observed, part.source(), part.SourceOffset)
+		part.InGaps, _ = check.OffsetsInGaps(observed, part.source(), part.SourceOffset)
+		part.NotCounted = append(check.LeftOut(observed, part.source()), part.NotCounted...)
 		if part.Missing >= 0 {
 			part.Missing += part.InGaps
-			part.NotCounted = append(notCounted(observed, part.source(), accepted), part.NotCounted...)
+			part.NotCounted = append(notCounted(observed, part.source()), part.NotCounted...)
 		}
+		slices.Sort(part.NotCounted)
 	}
 	return parts
 }
 
-// offsetsInGaps counts the offsets before end that are in known gaps, and that the source has not deleted. It omits the
-// accepted gaps that check.Gaps does not list, and reports whether there is one.
-func offsetsInGaps(observed *observe.Observation, p route.Partition, end route.Offset) (count int64, accepted bool) {
-	for _, gap := range observed.Gaps[p.Topic] {
-		size := int64(min(gap.To, end) - max(gap.From, observed.Source.Of(p).Start))
-		switch {
-		case gap.OnTarget || gap.Partition != p.Partition || gap.Kind == offsets.GapTruncated:
-		case size <= 0 || gap.TopicID.Differs(observed.CheckpointOf(p).SourceTopicID):
-		case gap.Accepted.IsZero() || gap.Kind == offsets.GapDeleted:
-			count += size
-		default:
-			accepted = true
-		}
-	}
-	return count, accepted
-}
-
-// notCounted returns Partition.NotCounted.
-func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap bool) (all []string) {
+// notCounted returns the part of Partition.NotCounted that needs the source.
+func notCounted(observed *observe.Observation, p route.Partition) (all []string) {
 	checkpoint := observed.CheckpointOf(p)
 	deleted, _ := observed.DeletedOnTarget(p)
 	_, mayDiffer := observed.Keys[p]
@@ -83,12 +64,9 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	elected := observed.Source.LeaderEpoch(p) > 0
 	mayBeCleaned := observed.Compacted[p.Topic] && (elected || checkpoint.Continuity.CompactedMs > 0)
 	for text, applies := range map[string]bool{
-		beforeStart:   start.Source > observed.Source.Of(p).Start,
-		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
 		unattributed:  started && hadRecords,
 		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0 || mayBeDeleted,
 		outlived:      started && deletedOnSource,
-		acceptedGaps:  hasAcceptedGap,
 		differentKeys: mayDiffer,
 		cleanedKeys:   mayBeCleaned && !mayDiffer,
 	} {
@@ -96,7 +74,6 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 			all = append(all, text)
 		}
 	}
-	slices.Sort(all)
 	return all
 }
 

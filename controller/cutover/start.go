@@ -342,13 +342,14 @@ func (o Options) acceptsGaps() bool {
 	return slices.ContainsFunc(gaps.Codes(), o.Accept.Covers)
 }
 
-// acceptGaps accepts those gaps of some topics whose risks the request accepts.
+// acceptGaps accepts those gaps of some topics whose risks the request accepts. It omits the records that only the target
+// has from its time as the active cluster, because a later rebuild would delete them, and the risk does not say so.
 func (d *draft) acceptGaps(ctx context.Context, topics []string) error {
 	if !d.req.acceptsGaps() {
 		return nil
 	}
 	return d.leader.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {
-		return d.req.Accept.Covers(gaps.CodeOf(g))
+		return !gaps.HasOriginalsOnTarget(g) && d.req.Accept.Covers(gaps.CodeOf(g))
 	})
 }
 

@@ -32,6 +32,9 @@ func CodeOf(g *offsets.Gap) status.Code {
 	return status.KnownGaps
 }
 
+// HasOriginalsOnTarget reports whether a gap has records that applications wrote to the target while it was active.
+func HasOriginalsOnTarget(g *offsets.Gap) bool { return g.OnTarget && g.Kind != offsets.GapSurplus }
+
 // Codes returns the possible results of CodeOf.
 func Codes() []status.Code {
 	return []status.Code{status.StrandedRecords, status.TargetDeletedRecords, status.KnownGaps}

@@ -35,7 +35,7 @@ type TimeoutPolicy struct {
 	MayExcludeLate bool
 }
 
-// TimeoutPolicy returns the policy of a plan that accepts the given codes.
+// TimeoutPolicy returns the policy of a plan that accepts the given risks.
 func (m Move) TimeoutPolicy(accepted status.Accepted) TimeoutPolicy {
 	return TimeoutPolicy{Forced: m.Forced, MayExcludeLate: accepted.Covers(status.GatewayUnresponsive)}
 }

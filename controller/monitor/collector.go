@@ -293,10 +293,6 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 
 	facts.CopyOnly = c.deps.CopyOnly()
 	c.addAssigned(facts, term, state, known, now)
-	for i := range facts.Expected {
-		p := &facts.Expected[i]
-		p.CompleteUntil = status.Latest(p.CompleteUntil, listing.CreatedAfter[p.Source])
-	}
 	c.addCutovers(facts, state.TopicNames())
 	if row, loaded := c.point.current(term); loaded && c.deps.Cutovers != nil {
 		facts.Returning = c.deps.Cutovers.Returning(row.Latest)

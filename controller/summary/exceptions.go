@@ -95,6 +95,24 @@ func expectedInOutage() []status.Code {
 	return []status.Code{status.SourceUnreachable, status.GroupRepeatsRecords, status.StrandedUnknown}
 }
 
+// inOutage returns the problems that deserve attention while the source is lost. A leader that has started during the outage
+// cannot check or start anything. That is one problem, and waiting does not end it.
+func (c *Context) inOutage(problems []problem) []problem {
+	unchecked := slices.ContainsFunc(problems, func(p problem) bool {
+		return !p.stops() && (p.Code == status.InventoryUnknown || p.Code == status.ClustersNotCompared)
+	})
+	problems = without(problems, expectedInOutage()...)
+	if !unchecked {
+		return problems
+	}
+
+	unknown := status.InventoryUnknown.OfRoute("")
+	unknown.Summary = cluster(c.Source) + " was not checked recently, so it may have groups, ACLs or configs that " +
+		cluster(c.Target) + " lacks"
+	problems = without(problems, status.InventoryUnknown, status.ClustersNotCompared, status.PartitionNotStarted)
+	return append(problems, problem{Condition: unknown, label: labelWarning})
+}
+
 // setExceptions groups problems by their conditions, and lists as many as fit. Problems with the same label keep their order.
 func (c *Context) setExceptions(s *status.Summary, problems []problem) {
 	slices.SortStableFunc(problems, func(a, b problem) int { return cmp.Compare(importance(a.label), importance(b.label)) })

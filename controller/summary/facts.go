@@ -126,6 +126,9 @@ func addGroups(s *status.Summary, totals *status.GroupTotals, problems []problem
 	if unsynced > 0 {
 		text += "; " + human.Count(unsynced) + " not synced"
 	}
+	if slices.ContainsFunc(problems, func(p problem) bool { return p.Code == status.InventoryUnknown }) {
+		text += "; other groups may not be synced"
+	}
 	if unknown := &totals.Unknown; unknown.Groups > 0 {
 		text += "; " + groupNames(unknown) + " may skip or repeat any number of records"
 	}

@@ -75,6 +75,9 @@ func problemsOfPlan(plan *cutover.Plan) (all []problem) {
 		if plan.State == planstate.Running {
 			label = labelWaits
 		}
+		if blocker.Code == status.Lagging && hasFinding(plan.Blockers, status.SourceStillWritten) {
+			continue // more time would not help while the producers run
+		}
 		all = append(all, problem{Condition: blocker.Condition, label: label})
 	}
 	for _, warning := range plan.Warnings {
@@ -170,7 +173,7 @@ func (c *Context) addSource(s *status.Summary, plan *cutover.Plan, outlook Outlo
 	outage, down := outageOf(outlook.Conditions)
 	switch {
 	case reachable < 0:
-		problems = without(problems, expectedInOutage()...)
+		problems = c.inOutage(problems)
 		if down && plan.State == planstate.Planned {
 			c.addOutage(s, &outage)
 		}
@@ -181,7 +184,7 @@ func (c *Context) addSource(s *status.Summary, plan *cutover.Plan, outlook Outlo
 		return problems
 	}
 
-	add(s, "Readiness", string(outlook.Readiness))
+	add(s, "Readiness", explained(outlook.Readiness))
 	if down && reachable < 0 {
 		c.addAdvice(s)
 	}

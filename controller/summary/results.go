@@ -200,6 +200,8 @@ func (c *Context) addDeletions(s *status.Summary, plan *cutover.Plan) {
 	label := "To delete"
 	if plan.State == planstate.Done {
 		label = "Deleted"
+	} else if plan.State.Finished() && !strings.Contains(plan.Reason, cutover.NothingChanged) {
+		label = "May be deleted"
 	}
 	add(s, label, fmt.Sprintf("%s on %s, to be copied from %s in full: %s", human.Plural(len(topics), "topic"), standby, active,
 		firstNames(topics, maxDeleted)))

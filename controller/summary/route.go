@@ -62,9 +62,9 @@ func OfRoute(verdict *status.Route, c Context) *status.Summary {
 	down = down && assessed && verdict.Topics > 0
 	if down {
 		c.addOutage(s, &outage)
-		problems = without(problems, expectedInOutage()...)
+		problems = c.inOutage(problems)
 	}
-	c.addReadiness(s, verdict, down)
+	addReadiness(s, verdict, down)
 	if down {
 		c.addAdvice(s)
 	}
@@ -102,15 +102,23 @@ func withoutCodes(message string, codes []status.Code) string {
 	return message
 }
 
-func (c *Context) addReadiness(s *status.Summary, verdict *status.Route, down bool) {
+// explained returns the readiness for a reader who has just learned whether the failover would succeed.
+func explained(readiness status.Readiness) string {
+	if readiness == status.NotReady {
+		return string(readiness) + ", because of what follows"
+	}
+	return string(readiness)
+}
+
+func addReadiness(s *status.Summary, verdict *status.Route, down bool) {
 	readiness := string(verdict.Failover)
 	switch {
 	case verdict.Failover == status.NotAssessed:
 		add(s, factFailover, readiness+": this direction has only copy-only topics")
 	case down && verdict.FailoverPossible:
-		add(s, factFailover, readiness+"; it would succeed now")
+		add(s, factFailover, "would succeed now; "+explained(verdict.Failover))
 	case down:
-		add(s, factFailover, readiness+"; it would be refused now, or would wait")
+		add(s, factFailover, "would be refused now, or would wait; "+explained(verdict.Failover))
 	default:
 		add(s, factFailover, readiness)
 	}
@@ -121,9 +129,9 @@ func (c *Context) addData(s *status.Summary, verdict *status.Route, down bool) {
 		return
 	}
 
-	var gaps []string
+	gaps := verdict.LeftOut
 	if status.Has(verdict.Conditions, status.KnownGaps) || status.Has(verdict.Conditions, status.StrandedRecords) {
-		gaps = []string{knownGaps}
+		gaps = append([]string{knownGaps}, gaps...)
 	}
 	var later, heldBack, spilled, duplicates string
 	switch {
@@ -166,7 +174,7 @@ func topicsOf(verdict *status.Route) string {
 	if verdict.Partial {
 		text += ", only in this process"
 	}
-	if verdict.RecordsPerSecond >= 1 {
+	if verdict.RecordsPerSecond >= 1 && !copiesNothing(verdict) { // the rate is an average
 		text += fmt.Sprintf(", %s/s, %s", human.Plural(int64(verdict.RecordsPerSecond), "record"),
 			human.Throughput(verdict.BytesPerSecond))
 	}
@@ -214,9 +222,9 @@ func OfReadiness(readiness *cutover.Readiness, c Context) *status.Summary {
 	outage, down := outageOf(readiness.Problems)
 	if down {
 		c.addOutage(s, &outage)
-		problems = without(problems, expectedInOutage()...)
+		problems = c.inOutage(problems)
 	}
-	add(s, "Readiness", string(readiness.Failover))
+	add(s, "Readiness", explained(readiness.Failover))
 	if down {
 		c.addAdvice(s)
 	}

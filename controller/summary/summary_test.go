@@ -3,6 +3,7 @@ package summary
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -314,7 +315,7 @@ func TestProblemsOfOneConditionAreMergedOnlyIfSpaceIsShort(t *testing.T) {
 	problems := func(effect finding.Effect, count int) (all []finding.Finding) {
 		for i := range count {
 			all = append(all, small().findings(effect, status.SourcePartitionOffline)...)
-			all[i].Remedy += fmt.Sprint(i)
+			all[i].Remedy += strconv.Itoa(i)
 		}
 		return all
 	}

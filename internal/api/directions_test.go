@@ -264,7 +264,7 @@ func TestDirectionWithoutTopicsKeepsExportingItsEvents(t *testing.T) {
 	s := newSplitRoute(t, nil)
 	idle := &routesOf(s.Server).hosted[route.Forward]
 	idle.Listed = false
-	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "causeway_events_total"}, []string{"type"})
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "causeway_events_total", Help: "Events."}, []string{"type"})
 	idle.Server.deps.Registry.MustRegister(counter)
 	counter.WithLabelValues("range_skipped").Inc()
 	counter.WithLabelValues("disk_full")

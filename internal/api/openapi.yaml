@@ -1567,6 +1567,7 @@ components:
             unknown: {$ref: '#/components/schemas/GroupAmount'}
             skipping: {$ref: '#/components/schemas/GroupAmount'}
             repeating: {$ref: '#/components/schemas/GroupAmount'}
+        left_out: {type: array, items: {type: string}, description: 'The kinds of records that the recovery point does not cover, such as accepted gaps.'}
         behind:
           type: object
           description: 'The topics whose recovery points are unknown, or are over a minute earlier than the latest one. Absent if there are none.'
@@ -2186,7 +2187,7 @@ components:
       type: string
       description: A consequence of a cutover that an operator can accept. The runbook describes each one.
       enum: [source_reachable, records_lost, records_differ, offsets_differ, settings_differ, group_skips_records,
-        group_repeats_records, clients_locked_out, clients_left_behind, topics_left_behind, not_checked, stranded_records,
+        group_repeats_records, clients_locked_out, clients_left_behind, partial_move, not_checked, stranded_records,
         records_deleted, topic_rebuilt, open_transaction]
     AcceptGaps:
       type: object

@@ -386,7 +386,7 @@ func (c *cutoverCommand) briefReason(plan *cutover.Plan) string {
 	return strings.Replace(plan.Reason, strings.TrimSuffix(finding.Messages(plan.Blockers), "."), blocked, 1)
 }
 
-// wantsReasons is like the function with that name.
+// wantsReasons reports whether the output has every finding with its reason, instead of a summary.
 func (c *cutoverCommand) wantsReasons() bool { return c.details || c.out != "table" }
 
 func (c *cutoverCommand) printBlockers(blockers []finding.Finding) {

@@ -141,9 +141,7 @@ func (c Cutover) vary(line string) string {
 	if remedy.Kind != c.Kind {
 		varied.Kind = remedy.Kind
 		varied.Reverse = remedy.Reverse
-	}
-	if varied.Kind == "promote" {
-		varied.Accept = slices.DeleteFunc(varied.Accept, func(risk string) bool { return risk == "source_reachable" })
+		varied.Accept = remedy.Accept // a risk of a failover is not one that a promote must take
 	}
 	if remedy.Timeout != 0 { // the remedy is to wait longer
 		varied.Timeout = max(remedy.Timeout, 2*c.Timeout)

@@ -40,7 +40,7 @@ func TestRemedyKeepsTheOptionsOfTheSameMoveOnly(t *testing.T) {
 		{promote, longer, "promote --to b --accept x --timeout 30m"},
 		{reversing, longer, "promote --reverse --to b --topics 't' --timeout 2h"},
 		{reversing, "failover --to TARGET --accept y", "failover --to b --topics 't' --accept y --timeout 1h"},
-		{failover, "promote --reverse --to TARGET", "promote --reverse --to b --accept x"},
+		{failover, "promote --reverse --to TARGET", "promote --reverse --to b"},
 		{failback, "failback --export-stranded FILE", "failback --accept topic_rebuilt --export-stranded FILE"},
 
 		{failover, "promote --reverse --to SOURCE", "promote --reverse --to a"},

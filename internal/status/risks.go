@@ -20,7 +20,7 @@ const (
 	RiskGroupRepeatsRecords Risk = "group_repeats_records"
 	RiskClientsLockedOut    Risk = "clients_locked_out"
 	RiskClientsLeftBehind   Risk = "clients_left_behind"
-	RiskTopicsLeftBehind    Risk = "topics_left_behind"
+	RiskPartialMove         Risk = "partial_move"
 	RiskNotChecked          Risk = "not_checked"
 	RiskStrandedRecords     Risk = "stranded_records"
 	RiskRecordsDeleted      Risk = "records_deleted"
@@ -48,8 +48,8 @@ func Risks() []RiskInfo {
 		{RiskGroupSkipsRecords, "Consumer groups may skip records.", false},
 		{RiskGroupRepeatsRecords, "Consumer groups read some records again.", false},
 		{RiskClientsLockedOut, "Clients may be unable to connect, read or write.", false},
-		{RiskClientsLeftBehind, "Some clients stay on the old cluster. Gateways that do not report are removed.", false},
-		{RiskTopicsLeftBehind, "Some topics that applications use do not move with the others.", false},
+		{RiskClientsLeftBehind, "Some clients stay on the old cluster, with what they write. Silent gateways are removed.", false},
+		{RiskPartialMove, "Some topics or consumer groups do not move. Such a group has no offsets on the new cluster.", false},
 		{RiskNotChecked, "The command does not wait for a check, so another risk may go unnoticed.", false},
 		{RiskStrandedRecords, "Records that were never mirrored are given up. A rebuild deletes them.", true},
 		{RiskRecordsDeleted, "A rebuild deletes other records that have no copy.", true},

@@ -16,8 +16,6 @@ const (
 	runbookPath = "../../docs/reference/runbook.md"
 	// generatedMark starts the generated part of the runbook. The text before it is written by hand.
 	generatedMark = "<!-- The rest is generated from conditions.yaml and risks.go in internal/status. -->\n"
-	// maxRunbookWords is what a person reads in about ten minutes.
-	maxRunbookWords = 2400
 )
 
 func TestRunbookMatchesTheConditions(t *testing.T) {

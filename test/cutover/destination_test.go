@@ -53,7 +53,7 @@ func TestNoCommandIsAToggle(t *testing.T) {
 
 		expect(0, "promote --to b --topics clicks --yes", "done")
 		expect(0, "promote --reverse --to b --yes", "not mirrored back")
-		expect(1, "promote --to a --yes", "--accept topics_left_behind")
+		expect(1, "promote --to a --yes", "--accept partial_move")
 		expect(0, "failback --yes", "--to a")
 		expect(0, "failback --yes", "nothing was changed")
 		stays("b")

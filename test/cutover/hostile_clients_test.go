@@ -116,7 +116,7 @@ func TestHostileClientNeedsOnlyTheCommandOfTheFirstRefusal(t *testing.T) {
 		require.Contains(t, timedOut.Stderr, "--accept clients_left_behind,group_repeats_records,open_transaction ")
 
 		g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
-		const needed = "clients_left_behind,group_repeats_records,open_transaction,topics_left_behind"
+		const needed = "clients_left_behind,group_repeats_records,open_transaction,partial_move"
 		require.Contains(t, m.command("promote", "--yes").Stderr, "--accept "+needed+" ")
 		m.succeed("promote", "--yes", "--timeout", "20s", "--accept", needed)
 		require.Equal(t, w.a.Values("orders"), w.b.Values("orders"))

@@ -71,7 +71,7 @@ func TestTopicsWithOneTargetNameAreNotMixed(t *testing.T) {
 		require.Error(t, m.command("topics", "add", "orders").Err())
 		verified := m.command("verify", "--config", w.configFile(), "--topics", ".*orders")
 		require.Contains(t, verified.String(), "cannot be compared")
-		m.complete(request{Kind: cutover.Promote, Topics: []string{`prod\.orders`}, Accept: status.Accepted{status.RiskTopicsLeftBehind}})
+		m.complete(request{Kind: cutover.Promote, Topics: []string{`prod\.orders`}, Accept: status.Accepted{status.RiskPartialMove}})
 		require.Error(t, m.command("topics", "add", "orders").Err(), "a promoted topic keeps its target topic")
 
 		w.reload(m, `{match: 'orders|both', rename: 'plain.{topic}'}, `+removePrefix, events.ConfigReloaded)

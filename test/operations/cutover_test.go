@@ -235,9 +235,9 @@ func TestPromoteChecksTheTopicsOfAnApplication(t *testing.T) {
 		d.startSites(row.route)
 		d.a.Commit("billing", "orders", 0, 0)
 		if row.blocker != "" {
-			require.Contains(t, d.refused(row.command+" --yes"), "--accept topics_left_behind")
+			require.Contains(t, d.refused(row.command+" --yes"), "--accept partial_move")
 			require.Contains(t, d.refused(row.command+" --yes -o json"), row.blocker)
-			row.command += " --accept topics_left_behind"
+			row.command += " --accept partial_move"
 		}
 		require.Contains(t, d.run(row.command+" --yes"), "stateful_application")
 	})

@@ -123,7 +123,7 @@ func allGaps(observed *observe.Observation) (found finding.Set) {
 	for _, name := range observed.Names() {
 		for _, gap := range observed.Gaps[name] {
 			reason := finding.Reason{Code: gaps.CodeOf(&gap), Resolved: !gap.Accepted.IsZero()}
-			if gap.OnTarget && gap.Kind != offsets.GapSurplus {
+			if gaps.HasOriginalsOnTarget(&gap) {
 				reason.Case = status.CaseOriginals
 			}
 

@@ -226,11 +226,11 @@ func TestNoRiskDeletesRecordsThatTheOperatorHasNotSeen(t *testing.T) {
 			plain := finding.Policy{Procedure: in}
 			accepting := finding.Policy{Procedure: in, Accepted: everything}
 
-			require.True(t, UniqueRecords(ranges, nil).Blocks(plain), in, code)
-			require.False(t, UniqueRecords(ranges, nil).Blocks(accepting), in, code)
-			require.False(t, UniqueRecords(ranges, discarded).Blocks(plain), in, code)
-			require.True(t, UnlistedRecords(ranges, nil).Blocks(accepting), in, code)
-			require.Empty(t, UnlistedRecords(ranges, discarded), in, code)
+			require.True(t, UniqueRecords(ranges, nil).Blocks(plain), "%s %s", in, code)
+			require.False(t, UniqueRecords(ranges, nil).Blocks(accepting), "%s %s", in, code)
+			require.False(t, UniqueRecords(ranges, discarded).Blocks(plain), "%s %s", in, code)
+			require.True(t, UnlistedRecords(ranges, nil).Blocks(accepting), "%s %s", in, code)
+			require.Empty(t, UnlistedRecords(ranges, discarded), "%s %s", in, code)
 		}
 	}
 }

@@ -78,6 +78,7 @@ type assessment struct {
 	differences finding.Set
 	ofFailover  finding.Set
 	changedLogs []string // see status.Comparison
+	leftOut     []string
 }
 
 // NewComparer returns a Comparer. It does no I/O.
@@ -236,6 +237,7 @@ func (c *Comparer) Comparison(assigned []string, refusals finding.Set) (result s
 	observed := assessed.observed.WithGroups(c.deps.Groups())
 
 	result.ChangedLogs = assessed.changedLogs
+	result.LeftOut = assessed.leftOut
 	result.Blockers.ValidUntil = known.validUntil
 	result.Differences.ValidUntil = known.validUntil
 	for _, name := range slices.Concat(assigned, observed.Names()) {
@@ -294,7 +296,10 @@ func (c *Comparer) assess(known *evidence) *assessment {
 		if observed.LogChanged(p) {
 			next.changedLogs = append(next.changedLogs, p.Topic)
 		}
+		next.leftOut = append(next.leftOut, check.LeftOut(observed, p)...)
 	}
+	slices.Sort(next.leftOut)
+	next.leftOut = slices.Clone(slices.Compact(next.leftOut))
 	next.changedLogs = slices.Compact(next.changedLogs)
 	c.assessed.Store(next)
 	return next

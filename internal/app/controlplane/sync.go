@@ -39,15 +39,17 @@ type configSyncJob struct {
 }
 
 // Start implements controller.Job.
-func (j configSyncJob) Start(ctx context.Context, failed func(error)) func() {
-	round := j.configs.Lead(ctx)
+func (j configSyncJob) Start(term context.Context, failed func(error)) func() {
+	round := j.configs.Lead(term)
 	unlessEnded := func(ctx context.Context) error {
 		if activity, _ := j.cutovers.Activity(ctx); activity.Ended {
+			// Start afresh. The status would otherwise show the errors of the outage when the topics return.
+			round = j.configs.Lead(term)
 			return nil
 		}
 		return round(ctx)
 	}
-	return controller.Periodic{Interval: j.configs.CheckInterval(), Do: unlessEnded}.Start(ctx, failed)
+	return controller.Periodic{Interval: j.configs.CheckInterval(), Do: unlessEnded}.Start(term, failed)
 }
 
 // topicMapping implements mirrored.Mapping.
