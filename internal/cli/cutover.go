@@ -586,7 +586,7 @@ func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Clie
 		refused := slices.ContainsFunc(plan.Blockers, func(f finding.Finding) bool { return !concernsRecords(f.Code.Risk()) })
 		switch {
 		case comparing >= 0:
-			progress.show("comparing the records of the clusters: "+plan.Warnings[comparing].Message, time.Time{}, time.Now())
+			progress.show(plan.Warnings[comparing].Message, time.Time{}, time.Now())
 		case unreadable < 0 || refused || c.exportFile == "" || c.request.DryRun || time.Now().After(deadline):
 			return plan, nil
 		default:

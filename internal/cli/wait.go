@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -44,6 +45,7 @@ type waitCommand struct {
 	lag      int64
 	timeout  time.Duration
 	deadline time.Time
+	responds atomic.Bool // the latest request for the routes has succeeded
 }
 
 // caughtUp is the result for one route. With several topics, Topic is a comma-separated list and LagRecords is the
@@ -82,17 +84,24 @@ func (w *waitCommand) validate() error {
 	return errors.Join(errs...)
 }
 
+// cause says what the command is waiting for.
+func (w *waitCommand) cause() string {
+	switch {
+	case !w.responds.Load():
+		return "waiting for the mirror to respond"
+	case len(w.patterns.texts) > 0:
+		return "waiting for the mirror to catch up with " + human.FirstNames(w.patterns.texts)
+	}
+	return "waiting for the mirror to catch up"
+}
+
 func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) error {
 	w.deadline = time.Now().Add(w.timeout)
 	if err := w.validate(); err != nil {
 		return err
 	}
 
-	cause := "waiting for the mirror to catch up"
-	if len(w.patterns.texts) > 0 {
-		cause += " with " + human.FirstNames(w.patterns.texts)
-	}
-	stopShowing := showWait(ctx, w.cmd.ErrOrStderr(), cause, w.deadline)
+	stopShowing := showWait(ctx, w.cmd.ErrOrStderr(), w.cause, w.deadline)
 	found, err := w.waitForRoutes(ctx, c)
 	var previous error
 	for w.retries(ctx, err) {
@@ -123,6 +132,7 @@ func (w *waitCommand) retries(ctx context.Context, err error) bool {
 // the command. Each pattern must match a topic in at least one route.
 func (w *waitCommand) waitForRoutes(ctx context.Context, c *client.Client) (found routeResults[caughtUp], err error) {
 	list, err := selectedRoutes(ctx, c)
+	w.responds.Store(err == nil)
 	if err != nil {
 		return found, err
 	}

@@ -17,16 +17,16 @@ import (
 const (
 	// briefWait is how long a command may wait without writing that to a pipe.
 	briefWait = 3 * time.Second
-	// waitReminder is the interval at which an unchanged wait is written to a pipe again.
+	// waitReminder is the interval at which a wait is written to a pipe again.
 	waitReminder = 30 * time.Second
 )
 
-// waitLine shows what a command is waiting for. A terminal has one line, which is redrawn. A pipe gets a new line if the cause
-// changes, but at most one in each progressPlain, and a reminder otherwise.
+// waitLine shows what a command is waiting for. A terminal has one line, which is redrawn. A pipe gets one line in each
+// waitReminder, because the names and the counts in a cause can change all the time.
 type waitLine struct {
 	screen  *screen
 	began   time.Time
-	shown   string // the cause, and on a terminal also the time that is left
+	shown   string
 	shownAt time.Time
 }
 
@@ -37,15 +37,13 @@ func newWaitLine(w io.Writer, now time.Time) *waitLine {
 // show replaces the line. deadline may be zero.
 func (l *waitLine) show(cause string, deadline, now time.Time) {
 	line := cause + summary.TimeLeft(deadline, now)
-	since := now.Sub(l.shownAt)
-	due := now.Sub(l.began) >= briefWait && (cause != l.shown && since >= progressPlain || since >= waitReminder)
+	due := now.Sub(l.began) >= briefWait && now.Sub(l.shownAt) >= waitReminder
 	if l.screen.terminal {
-		cause = line
 		due = line != l.shown
 	}
 
 	if due {
-		l.shown = cause
+		l.shown = line
 		l.shownAt = now
 		l.screen.show(line)
 	}
@@ -67,14 +65,14 @@ func (l *waitLine) clear() {
 	}
 }
 
-// showWait shows one cause until the returned function is called.
-func showWait(ctx context.Context, w io.Writer, cause string, deadline time.Time) (stop func()) {
+// showWait shows the cause of a wait until the returned function is called.
+func showWait(ctx context.Context, w io.Writer, cause func() string, deadline time.Time) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	line := newWaitLine(w, time.Now())
 	var showing sync.WaitGroup
 	showing.Go(func() {
 		for backoff.Sleep(ctx, time.Second) {
-			line.show(cause, deadline, time.Now())
+			line.show(cause(), deadline, time.Now())
 		}
 	})
 	return func() {

@@ -16,13 +16,13 @@ func TestWaitLineIsRepeatedRarelyInAPipe(t *testing.T) {
 	line := newWaitLine(&out, began)
 	for elapsed := time.Duration(0); elapsed < time.Minute; elapsed += cutoverPoll {
 		cause := "first"
-		if elapsed >= 40*time.Second {
+		if elapsed >= 20*time.Second {
 			cause = "second"
 		}
 		line.show(cause, began.Add(time.Minute), began.Add(elapsed))
 	}
 	line.clear()
-	require.Equal(t, "first (57s left)\nfirst (27s left)\nsecond (20s left)\n", out.String())
+	require.Equal(t, "first (57s left)\nsecond (27s left)\n", out.String())
 }
 
 func TestWaitLineIsRedrawnOnATerminal(t *testing.T) {

@@ -48,6 +48,22 @@ func TestStrandedTailsStayGapsOverTwoRoundTrips(t *testing.T) {
 	})
 }
 
+// A rebuild deletes an accepted stranded tail without a blocker, so only the risk stranded_records may accept one.
+func TestRiskThatDestroysNothingAcceptsNoStrandedTail(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.produce("orders", 4)
+		m := w.run()
+		m.caughtUp()
+		m.complete(accepting(cutover.Failover, status.SourceReachable))
+		w.a.produce("orders", 3)
+		m.do(cutover.Failback)
+
+		m.complete(request{Kind: cutover.Promote, Reverse: true, Accept: status.Accepted{status.RiskRecordsLost}})
+		m.awaitProblems(status.StrandedRecords)
+	})
+}
+
 // The fence of the killed worker takes two offsets on site b, which the failback must also use up on site a.
 func TestIdenticalOffsetsSurviveARoundTripWithAFence(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
