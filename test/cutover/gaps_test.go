@@ -50,7 +50,7 @@ func TestStrandedTailsStayGapsOverTwoRoundTrips(t *testing.T) {
 
 // A rebuild deletes an accepted stranded tail without a blocker, so only the risk stranded_records may accept one.
 func TestRiskThatDestroysNothingAcceptsNoStrandedTail(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.a.create("orders", 1)
 		w.a.produce("orders", 4)
 		m := w.run()
