@@ -28,7 +28,9 @@ func Activity(plan *cutover.Plan) string {
 		return "running"
 	}
 	step := &plan.Steps[running]
-	return "running: " + shorten(cmp.Or(step.Detail, strings.ToLower(step.Description[:1])+step.Description[1:]), maxMessage)
+	description := cmp.Or(step.Description, "An unnamed step") // a stored plan may have no texts
+	description = strings.ToLower(description[:1]) + description[1:]
+	return "running: " + shorten(cmp.Or(step.Detail, description), maxMessage)
 }
 
 // WaitingFor describes a wait for the end of a finding. The context may be empty.

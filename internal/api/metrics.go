@@ -235,7 +235,7 @@ func (c statusCollector) Collect(out chan<- prometheus.Metric) {
 	for name, until := range protectedUntil(routes) {
 		age := routeGauges{out, route.ID{Name: name}}.of("causeway_route_recovery_point_seconds",
 			"Time since the proven recovery point of all topics that should have a copy, in both directions. "+
-				"It grows from a cutover until the failback has caught up. Absent if it is unknown.")
+				"It grows from a cutover until the failback has caught up. Absent unless it is known.")
 		age(max(0, time.Since(until).Round(time.Millisecond).Seconds()))
 	}
 }

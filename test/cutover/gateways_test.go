@@ -166,7 +166,9 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 			} else { // the scripted gateway always reports that it has just started
 				require.Equal(t, []status.Code{status.ClientListIncomplete}, codes(plan.Warnings))
 			}
-			require.Equal(t, cutover.Totals{Topics: 1, Partitions: 1, Groups: 1, ExactGroups: 1}, plan.Totals)
+			totals := cutover.Totals{Topics: 1, Partitions: 1, Groups: 1, ExactGroups: 1, RecoveryPoint: plan.Totals.RecoveryPoint}
+			require.Equal(t, totals, plan.Totals)
+			require.NotZero(t, plan.Totals.RecoveryPoint)
 			s := g.forwardsTo(to.name, int32(i+1))
 			topic := s.Topics["orders"]
 			require.EqualValues(t, w.a.fake.TopicInfo("orders").TopicID, topic.PublicID)

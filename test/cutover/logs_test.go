@@ -454,7 +454,7 @@ func TestReportNamesRecordsThatOnlyOneClusterRetains(t *testing.T) {
 			notes[part.Topic] = part.NotCounted
 		}
 		require.Contains(t, fmt.Sprint(notes["expired"]), "idle")
-		require.Contains(t, fmt.Sprint(notes["purged"]), "only the target")
+		require.Contains(t, fmt.Sprint(notes["purged"]), "only the copy")
 		require.Empty(t, notes["intact"])
 	})
 }

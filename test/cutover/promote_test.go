@@ -45,7 +45,9 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 			{Topic: "orders", Partition: 1, TargetTopic: "orders", TargetPartition: 1},
 		}, plan.Partitions)
 		require.Equal(t, plan.Partitions, dry.Partitions)
-		require.Equal(t, cutover.Totals{Topics: 1, Partitions: 2, Groups: 1, ExactGroups: 1}, plan.Totals)
+		totals := cutover.Totals{Topics: 1, Partitions: 2, Groups: 1, ExactGroups: 1, RecoveryPoint: plan.Totals.RecoveryPoint}
+		require.Equal(t, totals, plan.Totals)
+		require.NotZero(t, plan.Totals.RecoveryPoint)
 		require.Empty(t, plan.Warnings)
 		require.Equal(t, written, append(read, w.b.consume("orders", all)...))
 		plan.Unchanged = true

@@ -170,7 +170,9 @@ func (tr *trip) roundTrip(t *testing.T) {
 	tr.consume(t, tr.a, 0, 7, txnRecords, 2*txnRecords)
 	tr.awaitMirror()
 	report := tr.cutover(t, "promote")
-	require.Equal(t, plans.Totals{Topics: 2, Partitions: 2 * partitions, Groups: 1, ExactGroups: 1}, report.Totals)
+	exact := plans.Totals{Topics: 2, Partitions: 2 * partitions, Groups: 1, ExactGroups: 1}
+	exact.RecoveryPoint = report.Totals.RecoveryPoint
+	require.Equal(t, exact, report.Totals)
 	require.Equal(t, report.ID, tr.cutover(t, "promote", "--to", "b").ID, "a second promote must do nothing")
 
 	tr.produce(t, tr.b)
@@ -180,7 +182,8 @@ func (tr *trip) roundTrip(t *testing.T) {
 	// The default configs of the two Kafka versions differ, which must not count as a problem.
 	tr.awaitReadiness(t)
 	report = tr.cutover(t, "promote", "--reverse", "--to", "a")
-	require.Equal(t, plans.Totals{Topics: 2, Partitions: 2 * partitions, Groups: 1, ExactGroups: 1}, report.Totals)
+	exact.RecoveryPoint = report.Totals.RecoveryPoint
+	require.Equal(t, exact, report.Totals)
 
 	tr.produce(t, tr.a)
 	tr.consume(t, tr.a, 5, 5, 5, 5)

@@ -197,7 +197,7 @@ func TestRunReportsTopicsThatOnlyAFollowerSelects(t *testing.T) {
 		leader := d.start("--topics orders")
 		leader.awaitProbe("/readyz")
 		d.start("--topics orders,payments")
-		leader.awaitOutput(`"payments"`, "wait --timeout 1s")
+		leader.awaitOutput("route.topics.include", "wait --timeout 1s")
 		leader.refused("wait --timeout 1s")
 	})
 }
