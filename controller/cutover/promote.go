@@ -227,7 +227,11 @@ func reportGroups(_ context.Context, try *attempt) error {
 	observed := try.undelayed()
 	try.addGroups(observed.Groups, observed.Selects)
 	maps.Copy(try.data.Topics, observed.Topics)
-	try.data.setRecoveryPoints(observed.IfPromoted())
+	records := observed.IfPromoted()
+	for name, record := range records { // only the dry run of a failover reads the source
+		record.RecoveryPoint = observed.RecoveryPoint(name, try.data.RecoveryPoints[name])
+	}
+	try.data.setRecoveryPoints(records)
 	try.data.AllTopicsUntil = observed.Status.AllTopicsUntil()
 	return nil
 }

@@ -312,7 +312,12 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 	}
 
 	if data := &planned.Data; !data.procedure().KeepsForecast {
-		data.Report = Report{Clients: data.Clients, Decisions: data.Decisions, UniqueRecords: data.UniqueRecords}
+		data.Report = Report{
+			RecoveryPoints: data.RecoveryPoints,
+			Clients:        data.Clients,
+			Decisions:      data.Decisions,
+			UniqueRecords:  data.UniqueRecords,
+		}
 		data.GroupCount = 0
 		in := data.Context()
 		in.Policy = d.policy

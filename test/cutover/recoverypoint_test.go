@@ -121,3 +121,17 @@ func TestReportOfASwitchHasThePauseAndTheTimeOfTheDrain(t *testing.T) {
 		require.WithinRange(t, plan.Totals.RecoveryPoint, plan.Started.Add(-time.Millisecond), plan.Finished)
 	})
 }
+
+// The leader has not measured the new partitions yet, but the failover has read the source itself.
+func TestFailoverDirectlyAfterTheFirstCopyHasARecoveryPoint(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 2)
+		w.a.produce("orders", 4)
+		m := w.run()
+		m.succeed("wait")
+
+		plan := m.complete(accepting(cutover.Failover, status.SourceReachable))
+		require.NotZero(t, plan.RecoveryPoints["orders"])
+		require.NotZero(t, plan.Totals.RecoveryPoint)
+	})
+}
