@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The values of Partition.NotCounted, apart from those of check.LeftOut.
+// The values of Partition.NotCounted, apart from those of check.NotCovered.
 const (
 	expired       = "any old records that have expired in the copy"
 	differentKeys = "keys that may differ"
@@ -21,9 +21,9 @@ const (
 	withoutCopy   = "topics without a copy" // only in Totals.NotCounted
 )
 
-// LeftOut returns the values of NotCounted that name records which the target lacks. The others are differences that
+// NotCovered returns the values of NotCounted that name records which the target lacks. The others are differences that
 // nothing has shown, or that lose no record.
-func (t *Totals) LeftOut() []string {
+func (t *Totals) NotCovered() []string {
 	losesNothing := []string{cleanedKeys, unattributed, outlived}
 	return slices.DeleteFunc(slices.Clone(t.NotCounted), func(text string) bool { return slices.Contains(losesNothing, text) })
 }
@@ -36,7 +36,7 @@ func withDifferences(parts []Partition, observed *observe.Observation) []Partiti
 	for i := range parts {
 		part := &parts[i]
 		part.InGaps, _ = check.OffsetsInGaps(observed, part.source(), part.SourceOffset)
-		part.NotCounted = append(check.LeftOut(observed, part.source()), part.NotCounted...)
+		part.NotCounted = append(check.NotCovered(observed, part.source()), part.NotCounted...)
 		if part.Missing >= 0 {
 			part.Missing += part.InGaps
 			part.NotCounted = append(notCounted(observed, part.source()), part.NotCounted...)

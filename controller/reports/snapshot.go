@@ -62,7 +62,7 @@ func (s *Snapshot) Progress(p route.Partition, owner string, reported *status.Pa
 	mirroring := reported.Copying && !worker.Outage() && !reported.Troubled()
 	out.Acked = reported.Acked
 	out.End = reported.SourceEnd
-	out.Halted = reported.OffsetsInDoubt()
+	out.Halted = reported.OffsetsMayBeStale()
 	out.SourceUnreachable = worker.sourceOutage()
 	out.CaughtUp = mirroring && reported.LagRecords == 0
 	out.Oldest = secondsBefore(worker.at, reported.RecoveryPointSeconds)

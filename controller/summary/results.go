@@ -89,9 +89,9 @@ func (c *Context) addDataOfPlan(s *status.Summary, plan *cutover.Plan) {
 // most records of an inexact one.
 func lacking(totals *cutover.Totals) []string {
 	if totals.InGaps > 0 {
-		return append([]string{knownGaps}, totals.LeftOut()...)
+		return append([]string{knownGaps}, totals.NotCovered()...)
 	}
-	return totals.LeftOut()
+	return totals.NotCovered()
 }
 
 // dataOfFailover says what the target has, and what stays on the source.

@@ -129,7 +129,7 @@ func (c *Context) addData(s *status.Summary, verdict *status.Route, down bool) {
 		return
 	}
 
-	gaps := verdict.LeftOut
+	gaps := verdict.NotCovered
 	if status.Has(verdict.Conditions, status.KnownGaps) || status.Has(verdict.Conditions, status.StrandedRecords) {
 		gaps = append([]string{knownGaps}, gaps...)
 	}

@@ -1567,7 +1567,7 @@ components:
             unknown: {$ref: '#/components/schemas/GroupAmount'}
             skipping: {$ref: '#/components/schemas/GroupAmount'}
             repeating: {$ref: '#/components/schemas/GroupAmount'}
-        left_out: {type: array, items: {type: string}, description: 'The kinds of records that the recovery point does not cover, such as accepted gaps.'}
+        not_covered: {type: array, items: {type: string}, description: 'The kinds of records that the recovery point does not cover, such as accepted gaps.'}
         behind:
           type: object
           description: 'The topics whose recovery points are unknown, or are over a minute earlier than the latest one. Absent if there are none.'

@@ -17,8 +17,8 @@ type Comparison struct {
 	// ChangedLogs lists the topics with a log that was truncated or recreated since its checkpoint. The worker of a paused
 	// partition does not notice that.
 	ChangedLogs []string
-	// LeftOut names the kinds of records that the target lacks because the operator has decided so.
-	LeftOut []string
+	// NotCovered names the kinds of records that the target lacks because the operator has decided so.
+	NotCovered []string
 }
 
 // differences returns the differences that no other component has reported.

@@ -60,9 +60,9 @@ func lacksTopics(code Code) bool {
 	return code == TopicNotMirrored || code == TopicOnBothClusters || code == RebuildIncomplete || code == RebuildInterrupted
 }
 
-// OffsetsInDoubt reports whether the partition is halted for a reason that may make its offsets refer to a deleted topic or
+// OffsetsMayBeStale reports whether the partition is halted for a reason that may make its offsets refer to a deleted topic or
 // to another target cluster.
-func (p *Partition) OffsetsInDoubt() bool {
+func (p *Partition) OffsetsMayBeStale() bool {
 	halt := p.Halt()
 	return halt != nil && !slices.Contains([]Code{ACLMissing, RecordTooLarge, RecordRejected, BatchCorrupt}, halt.Code)
 }
@@ -93,7 +93,7 @@ func (s *Status) setRecoveryPoint(facts *Facts, conditions []Condition) {
 	point := s.listed.Topics
 	mirrored, void := false, false
 	for i, p := range s.Partitions {
-		if p.TargetLost() || p.OffsetsInDoubt() {
+		if p.TargetLost() || p.OffsetsMayBeStale() {
 			s.void[p.Topic] = true
 		}
 		if !p.Promoted() && !Has(p.Conditions, SourceTopicDeleted) {

@@ -83,8 +83,8 @@ type Route struct {
 	Topics int `json:"topics"` // the number of source topics
 	// Groups is the result of the latest round of group sync for the standby topics. It is nil if that is unknown.
 	Groups *GroupTotals `json:"groups,omitempty"`
-	// LeftOut names the kinds of records that the recovery point does not cover, such as "accepted gaps".
-	LeftOut []string `json:"left_out,omitempty"`
+	// NotCovered names the kinds of records that the recovery point does not cover, such as "accepted gaps".
+	NotCovered []string `json:"not_covered,omitempty"`
 	// Behind has the topics that hold back the recovery point, if there are any.
 	Behind *Behind `json:"behind,omitempty"`
 
@@ -140,7 +140,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	r.Totals = Sum(result.Partitions)
 	r.Topics = result.Partitions.topicCount()
 	r.Groups = facts.GroupTotals
-	r.LeftOut = facts.Comparison.LeftOut
+	r.NotCovered = facts.Comparison.NotCovered
 	result.setVerdict()
 	if now.After(facts.CompleteAt) {
 		r.LagRecords = -1

@@ -78,7 +78,7 @@ type assessment struct {
 	differences finding.Set
 	ofFailover  finding.Set
 	changedLogs []string // see status.Comparison
-	leftOut     []string
+	notCovered  []string
 }
 
 // NewComparer returns a Comparer. It does no I/O.
@@ -237,7 +237,7 @@ func (c *Comparer) Comparison(assigned []string, refusals finding.Set) (result s
 	observed := assessed.observed.WithGroups(c.deps.Groups())
 
 	result.ChangedLogs = assessed.changedLogs
-	result.LeftOut = assessed.leftOut
+	result.NotCovered = assessed.notCovered
 	result.Blockers.ValidUntil = known.validUntil
 	result.Differences.ValidUntil = known.validUntil
 	for _, name := range slices.Concat(assigned, observed.Names()) {
@@ -296,10 +296,10 @@ func (c *Comparer) assess(known *evidence) *assessment {
 		if observed.LogChanged(p) {
 			next.changedLogs = append(next.changedLogs, p.Topic)
 		}
-		next.leftOut = append(next.leftOut, check.LeftOut(observed, p)...)
+		next.notCovered = append(next.notCovered, check.NotCovered(observed, p)...)
 	}
-	slices.Sort(next.leftOut)
-	next.leftOut = slices.Clone(slices.Compact(next.leftOut))
+	slices.Sort(next.notCovered)
+	next.notCovered = slices.Clone(slices.Compact(next.notCovered))
 	next.changedLogs = slices.Compact(next.changedLogs)
 	c.assessed.Store(next)
 	return next

@@ -8,16 +8,16 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The values of LeftOut.
+// The values of NotCovered.
 const (
 	AcceptedGaps    = "accepted gaps"
 	FilteredRecords = "any filtered records"
 	BeforeStart     = "records before the start position"
 )
 
-// LeftOut names the records of a partition that the target lacks because the operator has decided so. A recovery point
+// NotCovered names the records of a partition that the target lacks because the operator has decided so. A recovery point
 // does not cover them. It needs no response from the source.
-func LeftOut(observed *observe.Observation, p route.Partition) (all []string) {
+func NotCovered(observed *observe.Observation, p route.Partition) (all []string) {
 	if _, accepted := OffsetsInGaps(observed, p, math.MaxInt64); accepted {
 		all = append(all, AcceptedGaps)
 	}
