@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/controller/schemasync"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -30,6 +31,8 @@ const (
 	// maxStall is how long the checkpoint of a lagging partition may stay unchanged while the partition counts as being
 	// copied. It applies only to workers that serve no API, and is twice uReplicator's commit interval.
 	maxStall = 2 * time.Minute
+	// troubleInterval is the time between two evaluations of a route that has status.Trouble.
+	troubleInterval = 2 * time.Second
 )
 
 // Backend reports the health of a coordination backend.
@@ -85,8 +88,9 @@ type Collector struct {
 	lastVerdict atomic.Pointer[completeVerdict]
 
 	evaluations atomic.Uint64 // the number of evaluations that have begun
-	evaluating  sync.Mutex    // allows one evaluation at a time, and guards latest
+	evaluating  sync.Mutex    // allows one evaluation at a time, and guards the fields below
 	latest      *status.Status
+	trouble     status.Trouble
 }
 
 // completeVerdict is a verdict on all partitions, with a time at which it was true, or an earlier time.
@@ -106,17 +110,41 @@ func (c *Collector) Run(ctx context.Context) {
 	running.Go(func() { c.deps.Workers.Run(ctx, c.deps.Leader.leads) })
 	running.Go(func() { c.deps.Leader.run(ctx) })
 	running.Go(func() { c.deps.Progress.run(ctx) })
+	running.Go(func() { c.followTrouble(ctx) })
 	if c.deps.Documents != nil {
 		running.Go(func() { c.keepPoint(ctx) })
 	}
 	running.Wait()
 }
 
+// followTrouble evaluates the route often while it has trouble, until ctx ends. The regular evaluations are 10 seconds apart,
+// so they cannot distinguish a recovery from a short gap between two symptoms.
+func (c *Collector) followTrouble(ctx context.Context) {
+	// All routes tick at the same instants, so that an idle process rarely wakes up.
+	for backoff.Sleep(ctx, troubleInterval-time.Duration(time.Now().UnixNano())%troubleInterval) {
+		c.evaluating.Lock()
+		ongoing := c.trouble.Ongoing()
+		c.evaluating.Unlock()
+		if ongoing {
+			c.Status()
+		}
+	}
+}
+
 // SetDraining makes the status show that the process is shutting down.
 func (c *Collector) SetDraining() { c.draining.Store(true) }
 
-// Remember keeps a complete verdict for the time without a leader, unless a later one is known.
-func (c *Collector) Remember(r status.Route, at time.Time) {
+// HandleLeaderVerdict takes the complete verdict of another process, which was true at the given time or later. If this
+// process becomes the leader, or if the route has none, the grace period of a fault then does not start again.
+func (c *Collector) HandleLeaderVerdict(r status.Route, at time.Time) {
+	c.evaluating.Lock()
+	defer c.evaluating.Unlock()
+	c.trouble = c.trouble.After(&r, time.Now())
+	c.remember(r, at)
+}
+
+// remember keeps a complete verdict for the time without a leader, unless a later one is known.
+func (c *Collector) remember(r status.Route, at time.Time) {
 	if last := c.lastVerdict.Load(); last == nil || !at.Before(last.at) {
 		c.lastVerdict.Store(&completeVerdict{&r, at})
 	}
@@ -158,10 +186,12 @@ func (c *Collector) evaluate() *status.Status {
 
 	c.stamp(&facts, now)
 
+	facts.Trouble = c.trouble
 	s := status.Evaluate(&facts, now)
+	c.trouble = s.Trouble
 	if !s.Route.Partial {
 		c.point.record(term, s.Route.RecoveryPoint)
-		c.Remember(s.Route, now)
+		c.remember(s.Route, now)
 		c.deps.Cutovers.HandleVerdict(&s.Route)
 	}
 	if slices.ContainsFunc(s.Route.Conditions, startingOrMoving) {

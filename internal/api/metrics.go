@@ -275,18 +275,19 @@ func (g routeGauges) of(name, help string, labels ...string) func(value float64,
 func (g routeGauges) conditions(r *status.Route) {
 	type series struct {
 		code     status.Code
+		severity status.Severity
 		failover status.Readiness
 	}
 	subjects := map[series]int{} // a reason can occur with several scopes
 	for i := range r.Conditions {
 		c := &r.Conditions[i]
-		subjects[series{c.Code, c.Failover}] += max(c.Count, 1)
+		subjects[series{c.Code, c.Severity, c.Failover}] += max(c.Count, 1)
 	}
 	condition := g.of("causeway_conditions",
 		"The number of topics, partitions or groups that a condition concerns, at least 1. Absent unless it holds.",
 		"condition", "code", "severity", "failover")
 	for s, n := range subjects {
-		condition(float64(n), string(s.code.Type()), string(s.code), string(s.code.Entry().Severity), string(s.failover))
+		condition(float64(n), string(s.code.Type()), string(s.code), string(s.severity), string(s.failover))
 	}
 	degraded := g.of("causeway_route_degraded", "1 while the route is degraded, by reason.", "reason")
 	for reason, side := range map[string]string{"source_unreachable": "source", "target_unreachable": "target", "other": ""} {

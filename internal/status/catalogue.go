@@ -42,6 +42,9 @@ type Entry struct {
 	Severity Severity `json:"severity" yaml:"severity"`
 	Summary  string   `json:"summary"  yaml:"summary"` // a lowercase phrase
 	Remedy   string   `json:"remedy"   yaml:"remedy"`  // whole sentences, with commands in backquotes
+	// Grace is true for an error that can end without an operator, for example when Kafka has replaced a lost broker. The
+	// verdict shows it as a warning until the route's [Trouble] has lasted for [GracePeriod].
+	Grace bool `json:"-" yaml:"grace"`
 	// State is the state that is shown while this is the most important condition. It is empty if the code does not
 	// change the state.
 	State State `json:"state,omitempty" yaml:"state"`

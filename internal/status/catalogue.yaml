@@ -95,6 +95,7 @@
 - code: state_unavailable
   condition: state_unavailable
   severity: error
+  grace: true
   summary: cannot read or write the stored state
   remedy: >-
     Repair the cluster that holds the state topic, the state directory or ZooKeeper, as the message says. Checkpoints
@@ -114,6 +115,7 @@
 - code: source_partition_offline
   condition: cluster_degraded
   severity: error
+  grace: true
   summary: partitions have no leader on {source}
   remedy: >-
     Repair {source}. If it cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route
@@ -130,6 +132,7 @@
 - code: target_partition_offline
   condition: cluster_degraded
   severity: error
+  grace: true
   summary: partitions have no leader on {target}
   remedy: >-
     Repair {target}. Mirroring resumes by itself.
@@ -147,6 +150,7 @@
 - code: source_broker_unreachable
   condition: cluster_degraded
   severity: error
+  grace: true
   summary: a broker of {source} is unreachable
   remedy: >-
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
@@ -155,6 +159,7 @@
 - code: target_broker_unreachable
   condition: cluster_degraded
   severity: error
+  grace: true
   summary: a broker of {target} is unreachable or does not respond
   remedy: >-
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
@@ -163,6 +168,7 @@
 - code: worker_suspended
   condition: state_unavailable
   severity: error
+  grace: true
   summary: a worker has lost its ZooKeeper session
   remedy: >-
     Repair ZooKeeper or the connection to it. The worker copies nothing until it has confirmed that it still owns its
@@ -178,7 +184,8 @@
     Restart one of the processes with another `--id`. The message names their hosts.
 - code: no_leader
   condition: process_missing
-  severity: warning
+  severity: error
+  grace: true
   summary: no process leads the route
   remedy: >-
     An election takes a few seconds. If this lasts, check that a controller is running, and read its log.
@@ -189,6 +196,7 @@
 - code: no_worker
   condition: process_missing
   severity: error
+  grace: true
   summary: partitions have no worker
   remedy: >-
     Start a worker, or enable a drained one with `causeway workers enable ID`. `causeway workers list` shows the
@@ -198,6 +206,7 @@
 - code: worker_unresponsive
   condition: process_missing
   severity: error
+  grace: true
   summary: a worker does not respond to the leader
   remedy: >-
     If the worker has died, its partitions move when its session expires. Otherwise check its advertised address, the
@@ -570,6 +579,7 @@
 - code: target_may_lack_records
   condition: data_loss
   severity: error
+  grace: true
   summary: "{target} appears to have lost records"
   remedy: >-
     The worker is checking {target}, and halts the partition if the loss is confirmed.
@@ -589,7 +599,8 @@
         When {source} returns, save the records with `causeway gaps export FILE --route ROUTE`.
 - code: source_failing
   condition: cluster_degraded
-  severity: warning
+  severity: error
+  grace: true
   summary: requests to {source} fail
   remedy: >-
     Repair {source} as the error in the message suggests. Mirroring resumes by itself.
@@ -597,7 +608,8 @@
   records: true
 - code: target_failing
   condition: cluster_degraded
-  severity: warning
+  severity: error
+  grace: true
   summary: requests to {target} fail
   remedy: >-
     Repair {target} as the error in the message suggests. Mirroring resumes by itself.

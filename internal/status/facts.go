@@ -49,6 +49,8 @@ type Facts struct {
 	// is passed to Evaluate. If it is earlier, the view is partial, and Last is that verdict or nil.
 	CompleteAt time.Time
 	Last       *Route
+	// Trouble follows from the earlier verdicts that the process has seen, whichever process was the leader.
+	Trouble Trouble
 	// Listed limits the recovery points. Only the leader knows it.
 	Listed Listed
 	// ProvenEarlier is a recovery point of the whole route that a leader has proven earlier, and that still applies. It is

@@ -39,6 +39,8 @@ type Status struct {
 	// Limits has the conditions that limit the readiness, and the items of the inventory that refuse a promote, one for each
 	// subject. It omits the findings of Facts.Comparison, because a cutover runs those rules itself.
 	Limits []Condition
+	// Trouble is Facts.Trouble for the next evaluation.
+	Trouble Trouble
 
 	// dataPath has the conditions that may keep the route or a topic from being caught up, apart from those of partitions.
 	dataPath []Condition
@@ -142,6 +144,8 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	r.Groups = facts.GroupTotals
 	r.NotCovered = facts.Comparison.NotCovered
 	result.setVerdict()
+	result.Trouble = facts.Trouble.After(r, now)
+	result.Trouble.applyGrace(r.Conditions, now)
 	if now.After(facts.CompleteAt) {
 		r.LagRecords = -1
 		r.LagSeconds = -1

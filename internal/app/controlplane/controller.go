@@ -351,7 +351,7 @@ func (c *Controller) API() api.RouteDeps {
 	catchUp := &monitor.CatchUp{Term: c.Term, Workers: c.workers, Collector: c.Monitor, Cutovers: c.cutovers}
 	deps := api.RouteDeps{
 		Mirror:          apiMirror{c.Monitor, catchUp, c.topics},
-		OnLeaderVerdict: c.Monitor.Remember,
+		OnLeaderVerdict: c.Monitor.HandleLeaderVerdict,
 		Leadership:      api.Lead(c.Controller),
 		DeadLetters:     c.deadLetters,
 		Translator:      c.translator,
