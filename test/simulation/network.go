@@ -29,6 +29,7 @@ type Network struct {
 	listeners map[string]*listener // by address
 	conns     map[*Conn]bool
 	faults    map[[2]string]LinkState // by pair of hosts; "*" is every host but the applications
+	servers   map[string]LinkState    // by the address of a listener
 	names     map[string]string       // IP addresses, by host name
 }
 
@@ -41,6 +42,7 @@ func NewNetwork() *Network {
 		listeners: map[string]*listener{},
 		conns:     map[*Conn]bool{},
 		faults:    map[[2]string]LinkState{},
+		servers:   map[string]LinkState{},
 		names:     map[string]string{"localhost": "127.0.0.1"},
 	}
 }
@@ -60,11 +62,13 @@ func (n *Network) resolveLocked(address string) string {
 	return address
 }
 
-func (n *Network) stateLocked(a, b string) LinkState {
+// stateLocked returns the state of a connection between two hosts, which was dialed to an address.
+func (n *Network) stateLocked(a, b, address string) LinkState {
 	if a == Apps || b == Apps {
 		return Up
 	}
-	return max(n.faults[[2]string{a, b}], n.faults[[2]string{b, a}], n.faults[[2]string{a, "*"}], n.faults[[2]string{b, "*"}])
+	link := max(n.faults[[2]string{a, b}], n.faults[[2]string{b, a}], n.faults[[2]string{a, "*"}], n.faults[[2]string{b, "*"}])
+	return max(link, n.servers[address])
 }
 
 // Set changes the link between two hosts, or all links of a if b is "*".
@@ -72,8 +76,20 @@ func (n *Network) Set(a, b string, state LinkState) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults[[2]string{a, b}] = state
+	n.applyFaultsLocked()
+}
+
+// SetAddress changes all links to one address, as the fault of a single server does. The host's other addresses still work.
+func (n *Network) SetAddress(address string, state LinkState) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.servers[n.resolveLocked(address)] = state
+	n.applyFaultsLocked()
+}
+
+func (n *Network) applyFaultsLocked() {
 	for c := range n.conns {
-		c.broken = c.broken || n.stateLocked(c.host, c.peer.host) == Refused
+		c.broken = c.broken || n.stateLocked(c.host, c.peer.host, c.dialed) == Refused
 		c.changed.Broadcast()
 	}
 }
@@ -93,11 +109,11 @@ func (n *Network) Dial(host, address string, prepare func(*Conn)) (net.Conn, err
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.listeners[n.resolveLocked(address)]
-	if l == nil || n.stateLocked(host, l.host) == Refused {
+	if l == nil || n.stateLocked(host, l.host, l.address) == Refused {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	}
-	client := &Conn{n: n, host: host, address: tcpAddress("127.0.0.1:1"), changed: sync.NewCond(&n.mu)}
-	server := &Conn{n: n, host: l.host, address: l.Addr(), changed: sync.NewCond(&n.mu), peer: client}
+	client := &Conn{n: n, host: host, address: tcpAddress("127.0.0.1:1"), dialed: l.address, changed: sync.NewCond(&n.mu)}
+	server := &Conn{n: n, host: l.host, address: l.Addr(), dialed: l.address, changed: sync.NewCond(&n.mu), peer: client}
 	client.peer = server
 	n.conns[client] = true
 	n.conns[server] = true
@@ -176,6 +192,7 @@ type Conn struct {
 	n              *Network
 	host           string
 	address        net.Addr
+	dialed         string // the address of the listener
 	peer           *Conn
 	changed        *sync.Cond
 	received       bytes.Buffer
@@ -209,7 +226,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	for {
-		delivers := c.n.stateLocked(c.host, c.peer.host) == Up
+		delivers := c.n.stateLocked(c.host, c.peer.host, c.dialed) == Up
 		resetByPeer := delivers && c.peer.closed && c.peer.resets && c.received.Len() == 0
 		switch {
 		case c.closed:

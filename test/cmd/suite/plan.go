@@ -134,7 +134,8 @@ func planTier(ctx context.Context, name string, patterns []string) (tier, error)
 func needsRaceDetector(p testPackage) bool {
 	// The simulations run whole deployments, with gateways and client switches, in the test's process.
 	inProcess := []string{
-		"test/bench", "test/cutover", "test/kafkatest", "test/lifecycle", "test/operations", "test/simulation", "test/testkit",
+		"test/bench", "test/brokers", "test/cutover", "test/kafkatest", "test/lifecycle", "test/operations", "test/simulation",
+		"test/testkit",
 	}
 	return !strings.HasPrefix(p.path, "test/") || slices.Contains(inProcess, p.path)
 }
