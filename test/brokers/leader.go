@@ -100,7 +100,7 @@ func (c *connection) writeMarkers(request *kmsg.WriteTxnMarkersRequest) kmsg.Res
 	return response
 }
 
-// find returns no replicas for an unknown topic, whose error comes from the backend.
+// find returns no replicas for an unknown topic or partition, whose error comes from the backend.
 func (c *Cluster) find(p partition) (topic string, replicas []int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +108,7 @@ func (c *Cluster) find(p partition) (topic string, replicas []int32) {
 	if topic == "" {
 		topic = c.names[p.id]
 	}
-	if t := c.topics[topic]; t != nil && p.number >= 0 {
+	if t := c.topics[topic]; t != nil && p.number >= 0 && p.number < t.partitions {
 		replicas = t.replicasOf(p.number)
 	}
 	return topic, replicas
