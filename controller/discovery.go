@@ -57,6 +57,8 @@ type Discoverer struct {
 	running backoff.Mutex // allows one discovery at a time, so that an older topic list never replaces a newer list
 	// emptySince is the time since which the source has listed no topic at all, or zero. running guards it.
 	emptySince time.Time
+	// recovering is true from the end of a failure until its event route_recovered. running guards it.
+	recovering bool
 }
 
 func (d *Discoverer) enabled() bool { return d.source != nil && d.config.Load().Interval > 0 }
@@ -128,7 +130,10 @@ func (d *Discoverer) discoverOnce(ctx context.Context) error {
 	case err == nil:
 		untilNext := max(cfg.Interval, cfg.First, backoffFactor*time.Since(start))
 		d.selection.validUntil.Store(new(time.Now().Add(untilNext + discoveryGrace)))
-		if d.selection.failure.Swap(nil) != nil {
+		d.recovering = d.selection.failure.Swap(nil) != nil || d.recovering
+		// One broker that has returned is enough for the discovery, but not for the route.
+		if d.recovering && d.source.AcceptsWrites(ctx, d.cluster.State().TopicNames()) {
+			d.recovering = false
 			d.events.Emit(events.Event{
 				Type:     events.RouteRecovered,
 				Severity: events.Info,

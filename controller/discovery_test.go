@@ -262,6 +262,23 @@ func TestFailedDiscoveryIsReportedAndRetriedSoon(t *testing.T) {
 	})
 }
 
+func TestDiscoveryAnnouncesNoRecoveryWhileTheSourceRejectsWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
+		r.source.err = errFake
+		r.source.rejectsWrites.Store(true)
+		term := r.lead(t)
+		pass(time.Second)
+
+		r.source.set(func() { r.source.err = nil })
+		require.NoError(t, term.Discoverer.discover(t.Context()))
+		require.Empty(t, r.topicsOf(events.RouteRecovered))
+		r.source.rejectsWrites.Store(false)
+		require.NoError(t, term.Discoverer.discover(t.Context()))
+		require.Len(t, r.topicsOf(events.RouteRecovered), 1)
+	})
+}
+
 // The source may delete records while the target is down, so the worker must start and spill those records to disk.
 func TestRouteThatRanBeforeStartsWithoutItsTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -323,6 +324,8 @@ func (c *fakeCluster) owners() map[string]int {
 
 // fakeKafka is a Kafka cluster with partition counts and end offsets.
 type fakeKafka struct {
+	rejectsWrites atomic.Bool
+
 	mu      sync.Mutex
 	counts  map[string]int32
 	hidden  map[string]error
@@ -380,6 +383,8 @@ func (k *fakeKafka) Ends(_ context.Context, parts []route.Partition) (map[route.
 	}
 	return out, k.err
 }
+
+func (k *fakeKafka) AcceptsWrites(context.Context, []string) bool { return !k.rejectsWrites.Load() }
 
 func (k *fakeKafka) LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error) {
 	out, err := k.Ends(ctx, parts)

@@ -24,6 +24,8 @@ type Kafka interface {
 	HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error)
 	// TopicIDs returns the IDs of the named topics. An ID is zero if the brokers do not report one.
 	TopicIDs(ctx context.Context, topics ...string) (map[string]route.TopicID, error)
+	// AcceptsWrites reports whether the partitions of the topics are known to have a leader and enough in-sync replicas.
+	AcceptsWrites(ctx context.Context, topics []string) bool
 	// Ends returns the end of the readable log of each partition: the last stable offset under read_committed, and
 	// otherwise the high watermark. It omits partitions whose offsets cannot be listed.
 	Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)

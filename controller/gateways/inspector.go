@@ -154,7 +154,7 @@ func (in *Inspector) RecentWrites(
 	}
 
 	producers, err := source.Producers(ctx, names)
-	if err == nil && len(producers) == 0 {
+	if err == nil && len(producers) == 0 && len(observed.Partitions) > 0 {
 		err = errors.New("the brokers lack DescribeProducers (Kafka 2.8), so a retried batch can also be stored twice")
 	}
 	recent, _ := source.Client.ListOffsets(ctx, observed.Source.Leaders(), since.UnixMilli(), false) // each entry has its own error

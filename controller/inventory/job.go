@@ -28,7 +28,8 @@ const (
 	// idleFactor is the minimum ratio of the pause before a retry to the duration of the run, so that retries do not
 	// load a large cluster.
 	idleFactor = 2
-	// leaderInterval is the time between two checks for offline partitions, which must not wait for a whole run.
+	// leaderInterval is the time between two checks for partitions that cannot take writes, which must not wait for a whole
+	// run.
 	leaderInterval = 5 * time.Second
 )
 
@@ -51,6 +52,8 @@ type Deps struct {
 	// Topics lists the mirrored topics that have a standby, sorted by source topic, and reports whether the list is
 	// complete. It does no I/O.
 	Topics func() (topics []metasync.Topic, known bool)
+	// Copied is like Topics, but also lists the copy-only topics. It may be nil if there are none.
+	Copied func() []metasync.Topic
 	// Stays is groupsync.Syncer.Stays. It may be nil.
 	Stays func(group string) bool
 	// TopicsChanged is called when the source has other partitions than Topics lists. It must not block, and it may be nil.
@@ -80,12 +83,13 @@ type Job struct {
 	awaitsTopic atomic.Bool
 	aclsChanged atomic.Bool // a run has found other ACLs than the previous one, and watchFailback has not reacted yet
 
-	mu                           sync.Mutex // guards the fields below
-	latest                       status.Observation
-	topics                       []metasync.Topic // those of latest
-	sourceOffline, targetOffline []status.Condition
-	differing                    int      // the number of partitions that only Topics or only the source had at the latest check
-	sourceAddresses              []string // see facts
+	sourceWrites, targetWrites *writeWatch
+
+	mu              sync.Mutex // guards the fields below
+	latest          status.Observation
+	topics          []metasync.Topic // those of latest
+	differing       int              // the number of partitions that only Topics or only the source had at the latest check
+	sourceAddresses []string         // see facts
 
 	acls              map[admin.Binding]int // of both clusters, in the latest run
 	failbackRefusal   []string              // the error of Deps.AllowsFailback in the latest run
@@ -96,6 +100,18 @@ type Job struct {
 func New(cfg Config, deps Deps) *Job {
 	j := &Job{cfg: cfg, deps: deps, access: AccessReader{deps: deps}}
 	j.groups.Store(&cfg.Groups)
+	j.sourceWrites = &writeWatch{
+		cluster:     deps.Source,
+		name:        sourceName,
+		offline:     status.SourcePartitionOffline,
+		belowMinISR: status.SourceBelowMinISR,
+	}
+	j.targetWrites = &writeWatch{
+		cluster:     deps.Target,
+		name:        targetName,
+		offline:     status.TargetPartitionOffline,
+		belowMinISR: status.TargetBelowMinISR,
+	}
 	return j
 }
 
@@ -127,7 +143,7 @@ func (j *Job) Observation() status.Observation {
 	topics, _ := j.deps.Topics()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	conditions := slices.Concat(j.sourceOffline, j.targetOffline, j.latest.Conditions, j.cfg.Uncovered)
+	conditions := slices.Concat(j.sourceWrites.conditions(), j.targetWrites.conditions(), j.latest.Conditions, j.cfg.Uncovered)
 	conditions = slices.DeleteFunc(conditions, j.concernsStayingGroup)
 	if len(topics) > 0 {
 		conditions = append(conditions, failbackItems(slices.Concat(j.failbackRefusal, j.failbackObstacles))...)
@@ -179,12 +195,12 @@ func (j *Job) Run(ctx context.Context) {
 	j.mu.Lock()
 	// Forget the results of an earlier term.
 	j.latest = status.Observation{}
-	j.sourceOffline = nil
-	j.targetOffline = nil
 	j.failbackRefusal = nil
 	j.failbackObstacles = nil
 	j.mu.Unlock()
 	j.access.forget()
+	j.sourceWrites.forget()
+	j.targetWrites.forget()
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { backoff.Every(ctx, leaderInterval, func() { j.checkLeaders(ctx) }) })
@@ -287,30 +303,29 @@ func (j *Job) syncNewACLs(ctx context.Context, found []status.Condition) bool {
 	return wasCovered && status.Has(found, status.ACLNotOnTarget) && j.deps.SyncACLs != nil && j.deps.SyncACLs(ctx)
 }
 
-// checkLeaders finds the offline partitions and the added ones. The clusters are independent, because the target matters
-// most while the source is down. A cluster that does not respond keeps its previous result.
+// checkLeaders finds the partitions that cannot take writes, and the added ones. The clusters are independent, because the
+// target matters most while the source is down.
 func (j *Job) checkLeaders(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaderInterval)
 	defer cancel()
-	topics, _ := j.deps.Topics()
-	check := func(c *clients.Set, name func(metasync.Topic) string, code status.Code, result *[]status.Condition) {
-		if m, err := metadata(ctx, c, namesOf(topics, name)); err == nil {
-			j.mu.Lock()
-			defer j.mu.Unlock()
-			*result = offline(topics, name, m, code)
-			if c == j.deps.Source {
-				j.reportChangeLocked(topics, m)
-			}
-		}
+	standbys, _ := j.deps.Topics()
+	topics := standbys
+	if j.deps.Copied != nil {
+		topics = j.deps.Copied()
 	}
-	var source sync.WaitGroup
-	defer source.Wait()
-	source.Go(func() { check(j.deps.Source, sourceName, status.SourcePartitionOffline, &j.sourceOffline) })
-	check(j.deps.Target, targetName, status.TargetPartitionOffline, &j.targetOffline)
+
+	var target sync.WaitGroup
+	defer target.Wait()
+	target.Go(func() { j.targetWrites.check(ctx, topics) })
+	if m := j.sourceWrites.check(ctx, topics); m != nil {
+		j.reportChange(standbys, m)
+	}
 }
 
-// reportChangeLocked reports only a new difference, because a route may be configured not to follow its source.
-func (j *Job) reportChangeLocked(topics []metasync.Topic, source *wire.Metadata) {
+// reportChange reports only a new difference, because a route may be configured not to follow its source.
+func (j *Job) reportChange(topics []metasync.Topic, source *wire.Metadata) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
 	differing := 0
 	for _, t := range topics {
 		added := len(source.Topics[t.Source].Partitions) - int(t.Partitions)

@@ -10,11 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -329,20 +326,4 @@ func missing[T comparable](source, target []T) []T {
 		present[item] = true
 	}
 	return slices.DeleteFunc(slices.Clone(source), func(item T) bool { return present[item] })
-}
-
-// offline returns a condition for each source partition whose partition in a cluster has no leader.
-func offline(
-	topics []metasync.Topic, name func(metasync.Topic) string, m *wire.Metadata, code status.Code,
-) (found []status.Condition) {
-	for _, t := range topics {
-		parts := m.Topics[name(t)].Partitions
-		for _, p := range parts {
-			for n := p.Partition; p.Leader < 0 && n < t.Partitions; n += int32(len(parts)) {
-				message := fmt.Sprintf("partition %s-%d has no leader", name(t), p.Partition)
-				found = append(found, code.OfPartition(route.Partition{Topic: t.Source, Partition: n}, message))
-			}
-		}
-	}
-	return found
 }

@@ -159,16 +159,35 @@ func (c *Context) forecast(plan *cutover.Plan) string {
 		return "would be refused"
 	case len(waiting) > 0 || plan.Rebuilds() && !plan.Compared:
 		return "would wait, and may time out"
-	case hasFinding(plan.Blockers, status.SourceReachable):
+	case sourceWorks(plan):
 		return "would succeed if " + cluster(c.Source) + " were lost now"
+	case hasFinding(plan.Blockers, status.SourceReachable):
+		return "would succeed with `--accept " + string(status.RiskSourceReachable) + "`"
 	case waits:
 		return "would succeed after the waits below"
 	}
 	return "would succeed"
 }
 
+// sourceWorks reports whether a failover is refused because of a source from which a promote could move the topics. The
+// blocker has a message only if the source has a problem.
+func sourceWorks(plan *cutover.Plan) bool {
+	return slices.ContainsFunc(plan.Blockers, func(f finding.Finding) bool {
+		return f.Code == status.SourceReachable && f.Message == ""
+	})
+}
+
+// waitsForSource reports whether a plan waits for a fault of a source that responds.
+func waitsForSource(plan *cutover.Plan) bool {
+	return slices.ContainsFunc(plan.Warnings, func(f finding.Finding) bool {
+		return f.Code.DegradesSource() && f.Effect.AtLeast(finding.Delays)
+	})
+}
+
 // addSource describes the source of a failover. It returns the problems that are not the normal state of that cluster.
 func (c *Context) addSource(s *status.Summary, plan *cutover.Plan, outlook Outlook, problems []problem) []problem {
+	// These faults are the reason for the failover, and their remedy is the failover. The finding source_reachable names them.
+	problems = slices.DeleteFunc(problems, func(p problem) bool { return p.Code.DegradesSource() && !p.stops() })
 	reachable := slices.IndexFunc(problems, func(p problem) bool { return p.Code == status.SourceReachable })
 	outage, down := outageOf(outlook.Conditions)
 	switch {
@@ -177,7 +196,7 @@ func (c *Context) addSource(s *status.Summary, plan *cutover.Plan, outlook Outlo
 		if down && plan.State == planstate.Planned {
 			c.addOutage(s, &outage)
 		}
-	case problems[reachable].Message == "" && problems[reachable].label == labelBlocker && plan.State == planstate.Planned:
+	case sourceWorks(plan) && plan.State == planstate.Planned:
 		problems = slices.Delete(problems, reachable, reachable+1) // the headline and the commands explain it
 	}
 	if plan.State != planstate.Planned || len(plan.Steps) == 0 || outlook.Readiness == "" {
@@ -191,7 +210,7 @@ func (c *Context) addSource(s *status.Summary, plan *cutover.Plan, outlook Outlo
 	for _, limit := range problemsOf(outlook.Conditions) { // the plan has the limits that concern its topics
 		known := hasFinding(plan.Blockers, limit.Code) || hasFinding(plan.Warnings, limit.Code)
 		expected := limit.Code == status.FailoverBlocked || down && slices.Contains(expectedInOutage(), limit.Code)
-		if limit.Failover != "" && !known && !expected {
+		if limit.Failover != "" && !known && !expected && !limit.Code.DegradesSource() {
 			limit.label = labelLimit
 			problems = append(problems, limit)
 		}
@@ -222,6 +241,9 @@ func (c *Context) nextSteps(plan *cutover.Plan) (steps []status.NextStep) {
 	if plan.State != planstate.Planned || len(plan.Steps) == 0 {
 		return nil
 	}
+	if plan.Kind == cutover.Promote && waitsForSource(plan) { // the remedy of the fault has the command that works
+		return nil
+	}
 
 	options := plan.Options
 	if options.Kind.HasDestination() {
@@ -231,7 +253,7 @@ func (c *Context) nextSteps(plan *cutover.Plan) (steps []status.NextStep) {
 	if plan.Kind == cutover.Failover {
 		label = labelFailOver
 	}
-	if hasFinding(plan.Blockers, status.SourceReachable) {
+	if sourceWorks(plan) {
 		planned := cutover.Options{Kind: cutover.Promote, To: plan.Target, Reverse: true}
 		steps = append(steps, status.NextStep{Label: "For a planned move", Command: c.command(planned, plan.Patterns)})
 	}

@@ -34,6 +34,7 @@ const (
 	CaseOpposite           Case = "opposite"             // the other cutover runs in the opposite direction
 	CaseReplaced           Case = "replaced"             // the request would cancel the other cutover
 	CaseOtherRoute         Case = "other_route"          // another route, or its gateways, cause the fact
+	CaseDegraded           Case = "degraded"             // the source responds, but a promote would wait for its repair
 	CasePreview            Case = "preview"              // the fact concerns only what follows the cutover
 )
 

@@ -63,7 +63,7 @@
   state: degraded
   records: true
   explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
-    partition_not_started, discovery_failed, routes_unknown, topics_unknown, inventory_unknown,
+    target_below_min_isr, partition_not_started, discovery_failed, routes_unknown, topics_unknown, inventory_unknown,
     schemas_not_compared, nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared]
   in:
     retire:
@@ -79,8 +79,8 @@
     `causeway failover --to TARGET --dry-run` and then `causeway failover --to TARGET --route ROUTE`.
   state: degraded
   records: true
-  explains: [source_broker_unreachable, source_partition_offline, source_failing, discovery_failed, nothing_mirrored,
-    group_sync_failed, sync_failed]
+  explains: [source_broker_unreachable, source_partition_offline, source_below_min_isr, source_failing, discovery_failed,
+    nothing_mirrored, group_sync_failed, sync_failed]
   in:
     rebuild:
       remedy: >-
@@ -123,6 +123,8 @@
   state: degraded
   records: true
   in:
+    cutover:
+      summary: partitions are unavailable on {source}
     failback:
       remedy: >-
         Repair {source}.
@@ -147,6 +149,24 @@
         Repair {target}. With this code accepted, the topics are promoted and the clients of gateways move before these
         partitions reject late writes of the workers. A worker that has not stopped can then write old records after those
         of the clients.
+- code: source_below_min_isr
+  condition: cluster_degraded
+  severity: error
+  summary: "{source} rejects writes to partitions below min.insync.replicas"
+  remedy: >-
+    Restore the brokers that the message names. If {source} cannot be repaired, run `causeway failover --to TARGET
+    --accept source_reachable --route ROUTE`.
+  state: degraded
+  # No transaction can end, because its markers and its state are written with acks=all.
+  explains: [transaction_stalled]
+- code: target_below_min_isr
+  condition: cluster_degraded
+  severity: error
+  summary: "{target} rejects writes to partitions below min.insync.replicas"
+  remedy: >-
+    Restore the brokers that the message names. Mirroring resumes by itself.
+  state: degraded
+  explains: [target_failing]
 - code: source_broker_unreachable
   condition: cluster_degraded
   severity: error
@@ -603,7 +623,8 @@
   grace: true
   summary: requests to {source} fail
   remedy: >-
-    Repair {source} as the error in the message suggests. Mirroring resumes by itself.
+    Repair {source} as the error in the message suggests. Mirroring resumes by itself. If it cannot be repaired, run
+    `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
   records: true
 - code: target_failing
@@ -615,6 +636,12 @@
     Repair {target} as the error in the message suggests. Mirroring resumes by itself.
   state: degraded
   records: true
+- code: min_isr_unknown
+  condition: status_unknown
+  severity: warning
+  summary: under-replicated partitions may be below min.insync.replicas
+  remedy: >-
+    Restore the brokers that the message names, or correct the error that keeps the mirror from reading the config.
 - code: transaction_stalled
   condition: open_transaction
   severity: warning
@@ -1440,6 +1467,10 @@
   remedy: >-
     Use `causeway promote --reverse --to TARGET --route ROUTE`, which leaves no record on {source}. If only a worker
     reaches {source}, first repair the leader's connection, or stop the leader so that another process leads.
+  cases:
+    degraded: >-
+      A planned move could not finish. If {source} cannot be repaired in time, run `causeway failover --to TARGET --accept
+      source_reachable --route ROUTE`.
 - code: topic_recreated
   condition: data_loss
   severity: error

@@ -157,6 +157,9 @@ const (
 const (
 	SourcePartitionOffline Code = "source_partition_offline"
 	TargetPartitionOffline Code = "target_partition_offline"
+	SourceBelowMinISR      Code = "source_below_min_isr"
+	TargetBelowMinISR      Code = "target_below_min_isr"
+	MinISRUnknown          Code = "min_isr_unknown"
 	ConfigurationDiffers   Code = "configuration_differs"
 	PatternsDiffer         Code = "patterns_differ"
 	FingerprintMismatch    Code = "fingerprint_mismatch"

@@ -14,8 +14,10 @@
         Restore the cluster or the connection; `causeway check` tests it. Do not restart the processes. No record is lost
         while the source retains it. For a long outage, see [Spill](../guides/spill.md).
     - name: cluster_degraded
-      summary: A broker is down, partitions have no leader, or requests fail.
-      action: Repair the cluster that the message names. Mirroring resumes by itself.
+      summary: A broker is down, partitions have no leader or are below `min.insync.replicas`, or requests fail.
+      action: >-
+        Repair the cluster that the message names. Mirroring resumes by itself. If the source cannot be repaired in time, see
+        [Disaster recovery](../guides/disaster-recovery.md#a-source-that-is-partly-down).
     - name: state_unavailable
       summary: The mirror cannot read or write its stored state.
       action: >-

@@ -14,6 +14,12 @@ type Type string
 // Type returns the condition of which the code is a reason.
 func (c Code) Type() Type { return c.Entry().Type }
 
+// DegradesSource reports whether a reason is a fault of a source that still responds. Such a fault is what a failover is
+// for, so it is the only kind of degraded cluster that leaves the route ready for one.
+func (c Code) DegradesSource() bool {
+	return c.Type() == SourcePartitionOffline.Type() && c.Entry().Failover == ReadyWithLimits
+}
+
 // Ignorable reports whether route.readiness.ignore may name the condition.
 func (t Type) Ignorable() bool {
 	return slices.ContainsFunc(Catalogue(), func(e Entry) bool { return e.Type == t && e.Ignorable })

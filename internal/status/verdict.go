@@ -204,6 +204,13 @@ func (s *Status) clearRecoveryPoints(conditions []Condition) {
 
 // addComparison returns the conditions of the other components together with those of Facts.Comparison.
 func (s *Status) addComparison(facts *Facts, reported []Condition, sourceReadAt, now time.Time) []Condition {
+	// A source that is partly down is like an unreachable one for the topics that cannot be read. The other topics are
+	// still compared.
+	for i := range reported {
+		if fault := &reported[i]; fault.Code.DegradesSource() && !fault.Since.IsZero() {
+			sourceReadAt = Earliest(sourceReadAt, fault.Since.Add(-detectionDelay))
+		}
+	}
 	differences := slices.DeleteFunc(facts.Comparison.differences(reported, sourceReadAt, now), func(c Condition) bool {
 		return Ignored(facts.Ignore, c)
 	})

@@ -473,3 +473,40 @@ func TestRecoveryPointOfATopicIsUnknownWhileTheTargetHasDeletedItsRecords(t *tes
 		}
 	}
 }
+
+func TestASourceThatIsPartlyDownLeavesTheStandbyReadyForAFailover(t *testing.T) {
+	t.Parallel()
+	since := now.Add(-time.Hour)
+	var faults []Code
+	for _, entry := range Catalogue() {
+		if !entry.Code.DegradesSource() {
+			continue
+		}
+		faults = append(faults, entry.Code)
+		f := goodFacts()
+		f.Inventory.Conditions = []Condition{entry.Code.OfRoute("").From(since)}
+		f.Comparison.Differences = Observed(since)
+		if r := Evaluate(f, now).Route; r.Healthy || r.Failover != ReadyWithLimits || !r.FailoverPossible {
+			t.Errorf("%s: %+v", entry.Code, r)
+		}
+	}
+	if want := []Code{SourcePartitionOffline, SourceBelowMinISR, SourceBrokerUnreachable, SourceFailing}; !slices.Equal(faults, want) {
+		t.Errorf("the faults of the source are %v, want %v", faults, want)
+	}
+
+	f := goodFacts()
+	f.Inventory.Conditions = []Condition{TargetBelowMinISR.OfRoute("").From(since)}
+	if r := Evaluate(f, now).Route; r.Failover != NotReady {
+		t.Errorf("with a standby that rejects writes: %+v", r)
+	}
+}
+
+func TestASourceBelowMinISRExplainsAStalledTransaction(t *testing.T) {
+	t.Parallel()
+	f := goodFacts()
+	f.Inventory.Conditions = []Condition{SourceBelowMinISR.OfRoute("").From(now.Add(-time.Hour)).For(topics...)}
+	f.Reports["a"].Partitions[0].Add(TransactionStalled, "")
+	if r := Evaluate(f, now).Route; len(r.Conditions) != 1 || r.Conditions[0].Code != SourceBelowMinISR || r.CaughtUp {
+		t.Fatalf("%+v", r)
+	}
+}

@@ -25,6 +25,13 @@ func (w *Worker) Monitor(ctx context.Context) {
 	defer jobs.Wait()
 	jobs.Go(func() { backoff.Every(ctx, expiryTick, func() { w.expiry.check(time.Now()) }) })
 	jobs.Go(func() {
+		usable := func() bool {
+			accepted := w.clustersAcceptWrites(ctx)
+			if !accepted {
+				backoff.Sleep(ctx, writesRetry)
+			}
+			return accepted
+		}
 		// The checks of all routes tick at the same instants, so that an idle process rarely wakes up.
 		for degraded := false; backoff.Sleep(ctx, outageTick-time.Duration(time.Now().UnixNano())%outageTick); {
 			conditions := w.conditions(time.Now())
@@ -35,7 +42,7 @@ func (w *Worker) Monitor(ctx context.Context) {
 					return c.Code == status.SourceUnreachable || c.Code == status.SourceBrokerUnreachable
 				})
 			}
-			degraded = announce(w.deps.Events, degraded, conditions)
+			degraded = announce(w.deps.Events, degraded, conditions, usable)
 		}
 	})
 	interval := w.settings.Load().Topics.CheckInterval()
@@ -44,16 +51,20 @@ func (w *Worker) Monitor(ctx context.Context) {
 	}
 }
 
-// outageTick is how often the worker looks for the beginning and the end of an outage.
-const outageTick = time.Second
+const (
+	// outageTick is how often the worker looks for the beginning and the end of an outage.
+	outageTick = time.Second
+	// writesRetry is the pause after a cluster was found to reject writes. That check sends requests, unlike the others.
+	writesRetry = 4 * time.Second
+)
 
 // announce emits route_degraded when the first condition that degrades the worker begins, and route_recovered when the
-// last one ends. It returns whether the worker is degraded now.
-func announce(log *events.Log, wasDegraded bool, conditions []status.Condition) (degraded bool) {
+// last one has ended and usable returns true. It returns whether the worker is degraded now.
+func announce(log *events.Log, wasDegraded bool, conditions []status.Condition, usable func() bool) (degraded bool) {
 	outages := slices.DeleteFunc(conditions, func(c status.Condition) bool {
 		return c.Code.Entry().State != status.StateDegraded
 	})
-	degraded = len(outages) > 0
+	degraded = len(outages) > 0 || wasDegraded && !usable()
 	switch {
 	case degraded && !wasDegraded:
 		cause := status.Group(outages, cmdline.Scope{}, time.Time{})[0]
@@ -71,6 +82,20 @@ func announce(log *events.Log, wasDegraded bool, conditions []status.Condition) 
 		})
 	}
 	return degraded
+}
+
+// clustersAcceptWrites reports whether both clusters accept writes to the topics of the worker. The conditions of the worker
+// do not show that: they end as soon as the remaining brokers have become the leaders, however few those brokers are.
+func (w *Worker) clustersAcceptWrites(ctx context.Context) bool {
+	sources := map[string]bool{}
+	targets := map[string]bool{}
+	for _, p := range w.Report().Partitions {
+		sources[p.Topic] = true
+		targets[p.TargetTopic] = true
+	}
+	delete(targets, "") // the partition has not started
+	return w.deps.Source.AcceptsWrites(ctx, slices.Collect(maps.Keys(sources))) &&
+		w.deps.Target.AcceptsWrites(ctx, slices.Collect(maps.Keys(targets)))
 }
 
 // checkMappingFile reports the source topics in the topic mapping file that do not exist. The worker does this check

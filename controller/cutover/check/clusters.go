@@ -71,6 +71,18 @@ func Leaders(observed *observe.Observation) (found finding.Set) {
 	return found
 }
 
+// belowMinISR lists the topics that, according to the status, reject writes on either cluster.
+func belowMinISR(observed *observe.Observation) finding.Set {
+	limits := slices.DeleteFunc(slices.Clone(observed.Status.Limits), func(c status.Condition) bool {
+		return !isBelowMinISR(c.Code)
+	})
+	return Limits(observed, limits, false)
+}
+
+func isBelowMinISR(code status.Code) bool {
+	return code == status.SourceBelowMinISR || code == status.TargetBelowMinISR
+}
+
 // TargetLeaders is like Leaders for the target alone.
 func TargetLeaders(observed *observe.Observation) (found finding.Set) {
 	for _, p := range observed.Partitions {

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -15,17 +17,57 @@ import (
 // SourceLost checks that the source is unreachable and that a failover is possible, and lists the missing records.
 // It omits the other facts of the topics that the policy delays. See Failover for flushed.
 func SourceLost(observed *observe.Observation, policy finding.Policy, flushed bool) (found finding.Set) {
-	reachable := finding.Of(status.SourceReachable)
 	worker := observed.Status.SourceReachedBy
 	if err := observed.Source.Err; err == nil {
-		found.Add(reachable, "")
+		found = sourceReachable(observed)
 	} else if worker != "" && !errors.Is(err, observe.ErrNotRead) {
-		found.Add(reachable, "worker "+worker+" reaches it, but the leader does not")
+		found.Add(finding.Of(status.SourceReachable), "worker "+worker+" reaches it, but the leader does not")
 	}
 	found = append(found, Failover(observed, policy, flushed)...)
 
 	others := observed.Without(found.Delayed(policy))
 	return slices.Concat(found, missingRecords(others), Equivalent(others))
+}
+
+// sourceReachable returns the fact for a source that responds. Its remedy is a promote, unless that would wait for a
+// fault of the source. The remedy of such a fault is the failover, so the operator would go in a circle.
+func sourceReachable(observed *observe.Observation) (found finding.Set) {
+	reachable := finding.Of(status.SourceReachable)
+	promote := finding.Policy{Procedure: status.InPromote}
+	faults := slices.Concat(Limits(observed, observed.Status.Limits, false), Leaders(observed))
+	faults = slices.DeleteFunc(faults.Obstacles(promote), func(fact finding.Fact) bool { return !fact.Code.DegradesSource() })
+	if len(faults) > 0 {
+		// Below min.insync.replicas, the other faults are often consequences, such as OFFSET_NOT_AVAILABLE.
+		cause := slices.IndexFunc(faults, func(fact finding.Fact) bool { return isBelowMinISR(fact.Code) })
+		found.Add(reachable.In(status.CaseDegraded), describeFault(faults, &faults[max(0, cause)]))
+		return found
+	}
+
+	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
+		if group.Stale() { // see riskAfterDrain
+			found.Add(reachable.In(status.CaseDegraded), "the offsets of a group cannot be read: "+group.SourceFailure.Reason)
+			return found
+		}
+	}
+	found.Add(reachable, "")
+	return found
+}
+
+// describeFault returns the text of one fault, and counts the subjects that have the same one.
+func describeFault(faults finding.Set, fault *finding.Fact) string {
+	text := fault.Code.Entry().TextIn().Summary
+	subjects := map[string]bool{}
+	for i := range faults {
+		if faults[i].Code == fault.Code {
+			subjects[faults[i].Subject] = true
+		}
+	}
+	if len(subjects) > 1 {
+		text += fmt.Sprintf(" (%s and %s more)", fault.Subject, human.Count(len(subjects)-1))
+	} else if fault.Subject != "" {
+		text += " (" + fault.Subject + ")"
+	}
+	return strings.TrimSuffix(text+": "+fault.Detail, ": ")
 }
 
 // Failover reports what would refuse or delay a failover if the source were lost. The status shows the same result, so

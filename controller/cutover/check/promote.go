@@ -21,7 +21,10 @@ func copied(observed *observe.Observation, withLag bool) finding.Set {
 	if found := Reachable(observed); len(found) > 0 {
 		return found
 	}
-	found := Leaders(observed)
+	// A topic below min.insync.replicas gets no other fact. Its transactions cannot end, and its new leaders may return
+	// OFFSET_NOT_AVAILABLE (KIP-207), so the remedies of those facts would not help.
+	found := belowMinISR(observed)
+	found = append(found, Leaders(observed.Without(found.Topics()))...)
 	for _, p := range observed.Without(found.Topics()).Partitions {
 		if observed.CheckpointOf(p).Padding.Active() {
 			found.AddPartition(finding.Of(status.PartitionPadding), p, observed.Reported(p).Reason)

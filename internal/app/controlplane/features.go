@@ -171,6 +171,7 @@ func (c *Controller) newInventory() *inventory.Job {
 		discovered := err == nil && term.Selection.Discovered()
 		return c.topics.Standbys(), discovered
 	}
+	deps.Copied = c.topics.Copied
 	deps.Stays = c.groups.Stays
 	opposite := c.newOpposite()
 	deps.AllowsFailback = func(topics []metasync.Topic) error {

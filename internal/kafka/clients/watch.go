@@ -103,3 +103,30 @@ func (s *Set) Status() status.Observation {
 	}
 	return status.Observed(state.responded.Add(probeValidity))
 }
+
+// AcceptsWrites reports whether each existing partition of the topics has a leader and enough in-sync replicas for a
+// write with acks=all. It returns false if a request fails, and true without topics.
+func (s *Set) AcceptsWrites(ctx context.Context, topics []string) bool {
+	if len(topics) == 0 { // a request without names would list all topics
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, DataTimeout)
+	defer cancel()
+	m, err := s.Control.Metadata(ctx, topics...)
+	if err != nil {
+		return false
+	}
+	minISRs, err := s.Control.MinISRs(ctx, m)
+	if err != nil {
+		return false
+	}
+
+	for name, topic := range m.Topics {
+		for _, p := range topic.Partitions {
+			if p.Leader < 0 || p.BelowMinISR(minISRs[name]) {
+				return false
+			}
+		}
+	}
+	return true
+}
