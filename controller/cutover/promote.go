@@ -228,7 +228,11 @@ func (d *drainer) checkGroups(ctx context.Context, try *attempt) error {
 // observation that a promote makes of the source, so it also sets the recovery points.
 func reportGroups(_ context.Context, try *attempt) error {
 	observed := try.undelayed()
-	try.addGroups(observed.Groups, observed.Selects)
+	selected := observed.Selects
+	if !try.started() { // the forecast covers the delayed topics too, or their groups would seem not to be synced
+		selected = try.observed.Selects
+	}
+	try.addGroups(observed.Groups, selected)
 	maps.Copy(try.data.Topics, observed.Topics)
 	records := observed.IfPromoted()
 	for name, record := range records { // only the dry run of a failover reads the source

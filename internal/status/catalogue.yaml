@@ -152,16 +152,19 @@
 - code: source_below_min_isr
   condition: cluster_degraded
   severity: error
+  grace: true
   summary: "{source} rejects writes to partitions below min.insync.replicas"
   remedy: >-
     Restore the brokers that the message names. If {source} cannot be repaired, run `causeway failover --to TARGET
     --accept source_reachable --route ROUTE`.
   state: degraded
-  # No transaction can end, because its markers and its state are written with acks=all.
-  explains: [transaction_stalled]
+  # No transaction can end, because its markers and its state are written with acks=all. The new leaders may also return
+  # OFFSET_NOT_AVAILABLE (KIP-207) until their followers are back.
+  explains: [transaction_stalled, group_sync_failed]
 - code: target_below_min_isr
   condition: cluster_degraded
   severity: error
+  grace: true
   summary: "{target} rejects writes to partitions below min.insync.replicas"
   remedy: >-
     Restore the brokers that the message names. Mirroring resumes by itself.
@@ -176,6 +179,7 @@
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
     If {source} cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
+  explains: [group_sync_failed, sync_failed]
 - code: target_broker_unreachable
   condition: cluster_degraded
   severity: error

@@ -126,7 +126,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	if !assessed {
 		all = slices.DeleteFunc(all, concernsOnlyFailover)
 	}
-	result.Limits = slices.DeleteFunc(withoutConsequences(facts.ofStandbys(all), ofWholeRoute(all)), func(c Condition) bool {
+	result.Limits = slices.DeleteFunc(withoutConsequences(facts.ofStandbys(all), possibleCauses(all)), func(c Condition) bool {
 		return c.Code.Entry().Failover == "" && !c.Code.isItemThatRefusesPromote()
 	})
 	if assessed && !slices.ContainsFunc(dataPath, promotesRoute) {
@@ -136,7 +136,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 
 	r := &result.Route
 	commands := cmdline.Scope{Route: facts.RouteName, Source: facts.SourceName, Target: facts.TargetName}
-	causes := withoutConsequences(all, ofWholeRoute(all))
+	causes := withoutConsequences(all, possibleCauses(all))
 	r.Conditions = Group(causes, commands, now)
 	facts.clearUnassessed(r.Conditions, causes, assessed)
 	r.Totals = Sum(result.Partitions)
@@ -204,13 +204,6 @@ func (s *Status) clearRecoveryPoints(conditions []Condition) {
 
 // addComparison returns the conditions of the other components together with those of Facts.Comparison.
 func (s *Status) addComparison(facts *Facts, reported []Condition, sourceReadAt, now time.Time) []Condition {
-	// A source that is partly down is like an unreachable one for the topics that cannot be read. The other topics are
-	// still compared.
-	for i := range reported {
-		if fault := &reported[i]; fault.Code.DegradesSource() && !fault.Since.IsZero() {
-			sourceReadAt = Earliest(sourceReadAt, fault.Since.Add(-detectionDelay))
-		}
-	}
 	differences := slices.DeleteFunc(facts.Comparison.differences(reported, sourceReadAt, now), func(c Condition) bool {
 		return Ignored(facts.Ignore, c)
 	})
@@ -287,7 +280,7 @@ func OfStopped(routeName string, cause Condition, now time.Time) *Status {
 
 // conditions returns the conditions of all observations other than the reports. Those of the sync features and of the
 // inventory are separate, because they have no effect on whether the route has caught up. With sourceIsUp, an outage
-// of the source is limited to this process. sourceReadAt is the start of an outage of the source, or else now.
+// of the source is limited to this process. sourceReadAt is the start of an outage or a fault of the source, or else now.
 func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Condition, sourceReadAt time.Time) {
 	dataPath = slices.Concat(f.Process.Current(now, RouteStarting), f.Target.Current(now, TargetUnknown))
 	if now.After(f.CompleteAt) {
@@ -311,11 +304,29 @@ func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Con
 		}
 	}
 	dataPath = slices.Concat(dataPath, source, f.Topics.Current(sourceReadAt, TopicsUnknown))
+
+	// The other checks need every leader and coordinator, so they also fail while the source is only partly down.
+	sourceReadAt = f.beforeSourceFaults(sourceReadAt)
 	sync = slices.Concat(f.Groups.Current(sourceReadAt, InventoryUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
 	if f.Schemas != nil {
 		sync = append(sync, f.Schemas.Current(sourceReadAt, SchemasNotCompared)...)
 	}
 	return dataPath, sync, sourceReadAt
+}
+
+// beforeSourceFaults returns the earliest time at which a current fault of a responding source may have begun, if that is
+// before at. Otherwise it returns at.
+func (f *Facts) beforeSourceFaults(at time.Time) time.Time {
+	conditions := slices.Clip(f.Inventory.Conditions)
+	for _, report := range f.Reports {
+		conditions = append(conditions, report.Conditions...)
+	}
+	for i := range conditions {
+		if fault := &conditions[i]; fault.Code.DegradesSource() && !fault.Since.IsZero() {
+			at = Earliest(at, fault.Since.Add(-detectionDelay))
+		}
+	}
+	return at
 }
 
 // promotesRoute reports whether a condition states that all topics of the route are promoted.
@@ -470,6 +481,14 @@ func withoutSubjects(conditions []Condition) []Condition {
 // ofWholeRoute returns the conditions that are limited neither to subjects nor to workers.
 func ofWholeRoute(conditions []Condition) []Condition {
 	return slices.DeleteFunc(withoutSubjects(conditions), func(c Condition) bool { return len(c.Workers) > 0 })
+}
+
+// possibleCauses is like ofWholeRoute, but keeps the faults of the source that only some workers have reported. A worker
+// notices only the brokers that lead its own partitions.
+func possibleCauses(conditions []Condition) []Condition {
+	return slices.DeleteFunc(withoutSubjects(conditions), func(c Condition) bool {
+		return len(c.Workers) > 0 && !c.Code.DegradesSource()
+	})
 }
 
 // withoutConsequences returns the conditions that none of the causes explains.

@@ -485,6 +485,7 @@ func TestASourceThatIsPartlyDownLeavesTheStandbyReadyForAFailover(t *testing.T) 
 		faults = append(faults, entry.Code)
 		f := goodFacts()
 		f.Inventory.Conditions = []Condition{entry.Code.OfRoute("").From(since)}
+		f.Inventory.ValidUntil = since
 		f.Comparison.Differences = Observed(since)
 		if r := Evaluate(f, now).Route; r.Healthy || r.Failover != ReadyWithLimits || !r.FailoverPossible {
 			t.Errorf("%s: %+v", entry.Code, r)
@@ -498,6 +499,18 @@ func TestASourceThatIsPartlyDownLeavesTheStandbyReadyForAFailover(t *testing.T) 
 	f.Inventory.Conditions = []Condition{TargetBelowMinISR.OfRoute("").From(since)}
 	if r := Evaluate(f, now).Route; r.Failover != NotReady {
 		t.Errorf("with a standby that rejects writes: %+v", r)
+	}
+}
+
+// A KRaft cluster without a quorum keeps its metadata, so only the workers notice the lost brokers.
+func TestALostSourceBrokerExplainsTheFailureOfGroupSync(t *testing.T) {
+	t.Parallel()
+	f, since := goodFacts(), now.Add(-time.Hour)
+	f.Reports["b"].Conditions = []Condition{SourceBrokerUnreachable.OfRoute("").From(since)}
+	f.Groups.Conditions = []Condition{GroupSyncFailed.OfRoute("").From(since)}
+	f.Inventory.ValidUntil = since
+	if r := Evaluate(f, now).Route; r.Failover != ReadyWithLimits {
+		t.Fatalf("%+v", r)
 	}
 }
 
