@@ -149,7 +149,7 @@ const (
 const (
 	// A cluster, a broker or the stored state has failed for several seconds. Correct the cause in `reason`.
 	RouteDegraded Type = "route_degraded"
-	// The worker reaches both clusters, their brokers and the stored state again.
+	// The worker reaches both clusters, their brokers and the stored state again, and both clusters accept writes.
 	RouteRecovered Type = "route_recovered"
 	// The API has accepted a change. `actor` names the token, and `reason` has the start of the request body.
 	CommandAccepted Type = "command_accepted"

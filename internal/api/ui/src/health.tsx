@@ -25,7 +25,7 @@ export const partitionCount = (r: Route): number => Object.values(r.partitions).
 
 const has = (r: Route, reason: Reason): boolean => r.conditions.some((c) => c.code === reason);
 
-const sourceOutages: Reason[] = ["source_unreachable", "source_broker_unreachable", "source_partition_offline"];
+const sourceOutages: Reason[] = ["source_unreachable", "source_broker_unreachable", "source_partition_offline", "source_below_min_isr"];
 
 /** Reports whether the route has a condition whose remedy names a failover. */
 export const sourceIsDown = (r: Route): boolean => r.conditions.some((c) => sourceOutages.includes(c.code as Reason) && !c.workers);
