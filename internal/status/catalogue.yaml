@@ -179,7 +179,7 @@
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
     If {source} cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
-  explains: [group_sync_failed, sync_failed]
+  explains: [transaction_stalled, group_sync_failed, sync_failed] # the broker may be a coordinator
 - code: target_broker_unreachable
   condition: cluster_degraded
   severity: error

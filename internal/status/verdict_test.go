@@ -503,11 +503,12 @@ func TestASourceThatIsPartlyDownLeavesTheStandbyReadyForAFailover(t *testing.T) 
 }
 
 // A KRaft cluster without a quorum keeps its metadata, so only the workers notice the lost brokers.
-func TestALostSourceBrokerExplainsTheFailureOfGroupSync(t *testing.T) {
+func TestALostSourceBrokerExplainsTheFaultsOfItsCoordinators(t *testing.T) {
 	t.Parallel()
 	f, since := goodFacts(), now.Add(-time.Hour)
 	f.Reports["b"].Conditions = []Condition{SourceBrokerUnreachable.OfRoute("").From(since)}
 	f.Groups.Conditions = []Condition{GroupSyncFailed.OfRoute("").From(since)}
+	f.Reports["a"].Partitions[0].Add(TransactionStalled, "")
 	f.Inventory.ValidUntil = since
 	if r := Evaluate(f, now).Route; r.Failover != ReadyWithLimits {
 		t.Fatalf("%+v", r)
