@@ -39,7 +39,8 @@ var (
 )
 
 // keepsACLs lists the actions of applications and the faults after which synced ACLs are still synced.
-var keepsACLs = strings.Fields("produce consume transact lag outage register delete-version set-compatibility registry-outage")
+var keepsACLs = strings.Fields(`produce consume transact lag outage register delete-version set-compatibility registry-outage
+	lose-broker lose-two-brokers roll-brokers`)
 
 // canInterrupt reports whether the action can happen within a cutover command.
 func (a *action) canInterrupt() bool {
@@ -121,7 +122,7 @@ func actions() []action {
 		return func(w *world, a arguments) { w.cutOver(kind, a.selection(), a.is("accept")) }
 	}
 	consumer := with(groups, []string{"all", "all", "p0", "p1"}, amounts)
-	return slices.Concat(gatewayActions(), standbyActions(), variationActions(), journeyActions(), schemaActions(), []action{
+	return slices.Concat(gatewayActions(), standbyActions(), variationActions(), journeyActions(), schemaActions(), brokerActions(), []action{
 		{"promote", operator, 1, with(some, accept), cutOver(promote)},
 		{"reverse", operator, 1, with(some, accept), cutOver(reverse)},
 		{"failover", operator, 1, with(some, accept), cutOver(failover)},

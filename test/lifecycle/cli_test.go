@@ -45,14 +45,14 @@ func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
 // secondDeployment returns the arguments that run a deployment with one topic.
 func (w *world) secondDeployment(source, target string) []string {
 	text := fmt.Sprintf(`route:
-  source: {name: a, bootstrap: [%[1]q]}
-  target: {name: b, bootstrap: [%[2]q]}
+  source: {name: a, bootstrap: [%[1]s]}
+  target: {name: b, bootstrap: [%[2]s]}
   topics: {include: [%[3]s], rules: [{match: %[3]s, rename: %[4]s}], shared: %[5]t, discover_interval: 10s}
   sync: {configs: {existing_topics: true}}
 worker: {memory: 2GiB, streams: 1, fetchers: 1}
 coordination: {backend: kafka, name: second}
 server: {listen: "127.0.0.1:8090"}
-`, w.sites[0].address, w.sites[1].address, source, target, source == secondSource)
+`, w.sites[0].bootstrapList(), w.sites[1].bootstrapList(), source, target, source == secondSource)
 	file := w.path("second.yaml")
 	require.NoError(w.t, os.WriteFile(file, []byte(text), 0o600))
 
@@ -63,13 +63,13 @@ server: {listen: "127.0.0.1:8090"}
 func (w *world) neighborCommands(reverses bool) (start []string, commands [][]string) {
 	const address = "127.0.0.1:8091"
 	text := fmt.Sprintf(`route:
-  source: {name: a, bootstrap: [%q]}
-  target: {name: b, bootstrap: [%q]}
+  source: {name: a, bootstrap: [%s]}
+  target: {name: b, bootstrap: [%s]}
   topics: {include: [%s]}
   readiness: {ignore: [acl_not_on_target]} # the wildcard ACLs of the option acls also cover its topic
 worker: {memory: 2GiB, streams: 1, fetchers: 1}
 coordination: {backend: kafka, name: neighbor}
-`, w.sites[0].address, w.sites[1].address, neighborTopic)
+`, w.sites[0].bootstrapList(), w.sites[1].bootstrapList(), neighborTopic)
 	file := w.path("neighbor.yaml")
 	require.NoError(w.t, os.WriteFile(file, []byte(text), 0o600))
 
@@ -88,7 +88,7 @@ func (w *world) gatewayArgs(g *gateway) []string {
 		api = w.apiAddresses()
 	}
 	args := []string{
-		"gateway", "--upstream", w.sites[0].address, "--target-upstream", w.sites[1].address, "--api", strings.Join(api, ","),
+		"gateway", "--upstream", w.sites[0].bootstrapList(), "--target-upstream", w.sites[1].bootstrapList(), "--api", strings.Join(api, ","),
 		"--listen", g.address, "--advertise", gatewayService, "--port-range", "9100-9102",
 	}
 	if g.stateful {
@@ -327,6 +327,15 @@ func (w *world) statusPoints(direction string) recoveryPoints {
 		claimed.byTopic[modelName(one.Topic)] = one.RecoveryPoint
 	}
 	return claimed
+}
+
+// conditions returns those of a direction, or none if the API does not respond.
+func (w *world) conditions(direction string) []condition {
+	var status struct {
+		Route struct{ Conditions []condition }
+	}
+	w.get(&status, "status", direction)
+	return status.Route.Conditions
 }
 
 // sourceName is the name by which the route of a topic knows it.
@@ -741,6 +750,7 @@ const stoppedNotice = "may not be mirrored until"
 // cutoverResult is the outcome of a cutover command.
 type cutoverResult struct {
 	done, hung    bool
+	took          time.Duration // without the later dry run
 	disturbed     bool
 	output        string
 	topics        []string // by their names in the model
@@ -848,9 +858,11 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 	preview := w.command(append(w.cutoverArgs(kind, s, nil, ""), "--dry-run")...)
 	command := w.command(w.cutoverArgs(kind, s, accept, export)...)
 	return func() cutoverResult {
+		start := time.Now()
 		out, p := command(), plan{}
 		_ = json.Unmarshal(out.stdout, &p) // a refused command prints no report
 		result := cutoverResult{done: p.State == "done", hung: out.hung, output: strings.ReplaceAll(out.text, w.dir, ""), topics: modelNames(p.Topics)}
+		result.took = time.Since(start)
 		result.previewed = !result.done && !out.hung && len(p.Blockers) == 0
 		if result.previewed {
 			_ = json.Unmarshal(preview().stdout, &p)

@@ -52,8 +52,8 @@ type configKey struct {
 // configKeys returns the keys of all options. A later entry replaces an earlier one.
 func (w *world) configKeys(patterns []string) []configKey {
 	return []configKey{
-		{"", "route.source", section{"name": "a", "bootstrap": []string{w.sites[0].address}}},
-		{"", "route.target", section{"name": "b", "bootstrap": []string{w.sites[1].address}}},
+		{"", "route.source", section{"name": "a", "bootstrap": w.sites[0].bootstrap()}},
+		{"", "route.target", section{"name": "b", "bootstrap": w.sites[1].bootstrap()}},
 		{"", "route.topics.include", append(w.includePatterns(), patterns...)},
 		{"", "route.topics.exclude", w.excludePatterns()},
 		{"", "route.topics.rules", w.reloadedRules(patterns)},

@@ -20,10 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/test/brokers"
 	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
-// cluster is a Kafka cluster with one broker. Its methods are the faults that no client can cause.
+// cluster is the storage of a Kafka cluster. Its methods are the faults that no client can cause.
 type cluster interface {
 	// loseNewest removes the last batches of each partition of a topic, as an unclean leader election does.
 	loseNewest(topic string, batches int)
@@ -51,6 +52,7 @@ type embedded struct {
 	fake     *kfake.Cluster
 	listener net.Listener
 	private  *simulation.Network // connects to kfake
+	brokers  *brokers.Cluster    // nil without the option "three-brokers"
 
 	mu        sync.Mutex
 	appended  chan struct{} // closed and replaced after each write
@@ -76,7 +78,11 @@ func startEmbedded(t *testing.T, n *simulation.Network, s *site, id string) clus
 	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.GroupMaxSessionTimeout(runningSession),
 		kfake.ListenFn(func(_, _ string) (net.Listener, error) { return e.private.Listen(apps, s.address), nil }))
 	require.NoError(t, err)
-	e.listener = n.Listen(s.name, s.address)
+	if s.threeBrokers {
+		e.listener = e.startBrokers(n, s)
+	} else {
+		e.listener = n.Listen(s.name, s.address)
+	}
 	go simulation.Serve(e.listener, func(client net.Conn) {
 		if fake, err := e.private.Host(apps).Dial(t.Context(), "tcp", s.address); err == nil {
 			defer fake.Close()
@@ -89,6 +95,9 @@ func startEmbedded(t *testing.T, n *simulation.Network, s *site, id string) clus
 }
 
 func (e *embedded) close() {
+	if e.brokers != nil {
+		e.brokers.Close()
+	}
 	e.listener.Close()
 	e.fake.Close()
 	e.private.Reset("*")
@@ -258,7 +267,7 @@ func (e *embedded) keepWaitingMember(request kmsg.Request) *time.Timer {
 	}
 
 	return time.AfterFunc(mirrorSession/2, func() {
-		fake, err := e.private.Host(apps).Dial(context.Background(), "tcp", e.listener.Addr().String())
+		fake, err := e.private.Host(apps).Dial(context.Background(), "tcp", e.fake.ListenAddrs()[0])
 		if err != nil {
 			return // the cluster is closed
 		}

@@ -24,6 +24,7 @@ var (
 	knownClasses = flag.String("known", "", "ignore the classes of violations that this `regexp` matches")
 	realFor      = flag.Duration("real-for", 0, "run scenarios on real brokers for this long")
 	processCount = flag.Int("processes", 0, "run every scenario with 1 or 3 processes (default: the seed decides)")
+	threeBrokers = flag.Bool("three-brokers", false, "give the clusters of every seed three brokers (default: the seed decides)")
 	withOption   = flag.String("with", "", "run only the scenarios that have this `option`")
 	showLogs     = flag.Bool("log", false, "print the steps, the commands and the logs of the processes")
 )
@@ -125,6 +126,7 @@ func generateAll(first, last uint64) (all []namedScenario) {
 		s = withinAssumptions(s, seed)
 		s = withRenames(s, seed)
 		s = withUsedRegistries(s, seed)
+		s = withBrokers(s, seed)
 		all = append(all, namedScenario{s, fmt.Sprint("seed-", seed)})
 	}
 	return all

@@ -275,6 +275,7 @@ func (w *world) checkDefinition(t *topic, s *site) {
 	}
 	if t.definitions[s] == nil {
 		t.definitions[s] = &definition{partitions: now.partitionCount, replicas: now.replicas}
+		w.checkCopyReplicas(t, s)
 	}
 
 	t.compactedIDs[now.id] = now.hasPolicy("compact")

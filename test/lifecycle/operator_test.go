@@ -311,7 +311,8 @@ func (w *world) mustSucceed(kind string, s selection) bool {
 		return false
 	}
 	if kind == failover { // it needs only the target
-		return slices.Equal(w.faults, []string{"outage-" + s.topic.active.name}) && w.aclsSynced
+		source := s.topic.active
+		return len(w.faults) == 1 && w.onlyFaults("outage-"+source.name, "brokers-"+source.name) && w.aclsSynced
 	}
 	return w.settled && w.transaction == nil
 }
@@ -403,6 +404,9 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	w.settled, result.disturbed = false, w.pending.disturbed
 	w.aclsSynced = w.aclsSynced && !result.done
 	w.checkSchemaBlockers(kind, s, result)
+	if kind == failover {
+		w.checkFailoverTime(s, result)
+	}
 	for t, on := range before {
 		if kind == failback && t.phase == mirroring && !t.stopped { // it is already done, and changes and exports nothing
 			continue

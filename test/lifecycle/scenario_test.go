@@ -106,7 +106,7 @@ func parseScenario(text string) (scenario, error) {
 func optionNames() []string {
 	names := []string{"processor", "second-deployment", "journey", "waves", "rebuilds-copy", "avoids-rebuilds"}
 	for _, o := range slices.Concat(options, gatewayOptions, hostileClientOptions, applicationOptions, settingOptions,
-		wireOptions, namingOptions, compactionOptions, prefixOptions, ruleOptions, schemaOptions, teamOptions) {
+		wireOptions, namingOptions, compactionOptions, prefixOptions, ruleOptions, schemaOptions, teamOptions, brokerOptions) {
 		names = append(names, o.name)
 	}
 	for _, v := range variations {

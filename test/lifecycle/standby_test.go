@@ -204,6 +204,9 @@ func (s scenario) startsWithConflict() bool {
 // newDefinition returns the settings with which an application creates a topic.
 func (w *world) newDefinition(t *topic, s *site) *definition {
 	d := &definition{partitions: 1, replicas: 1, configs: map[string]string{}}
+	if s.brokers != nil {
+		d.replicas = ownReplicas
+	}
 	if w.has("two-partitions") {
 		d.partitions = 2
 	}
@@ -296,7 +299,7 @@ func (w *world) deletePreviousMirror() {
 // startSecondDeployment lets another deployment mirror a topic with a short retention into the copy of t1.
 func (w *world) startSecondDeployment() {
 	source := w.sites[0]
-	_, err := source.admin.CreateTopic(w.t.Context(), 1, 1, map[string]*string{retentionMs: new(secondRetention)}, secondSource)
+	_, err := source.admin.CreateTopic(w.t.Context(), 1, int16(w.newDefinition(w.topics[0], source).replicas), map[string]*string{retentionMs: new(secondRetention)}, secondSource)
 	require.NoError(w.t, err)
 
 	args := w.secondDeployment(secondSource, w.nameOn(source.other, w.topics[0]))

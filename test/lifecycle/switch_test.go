@@ -120,7 +120,8 @@ func (w *world) onlyFaults(kinds ...string) bool {
 // clientPathWorks reports whether the faults affect only the mirror and the standby.
 func (w *world) clientPathWorks() bool {
 	standby := w.topics[0].active.other.name
-	return w.onlyFaults("kill", "freeze", "link", "forged-reports", "gateway-link-api", "outage-"+standby, "gateway-link-"+standby)
+	return w.onlyFaults("kill", "freeze", "link", "forged-reports", "gateway-link-api", "outage-"+standby, "brokers-"+standby,
+		"gateway-link-"+standby)
 }
 
 // disturbClients notes a fault that clients notice. The member may then lose its partitions without a commit.

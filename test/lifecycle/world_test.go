@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/test/brokers"
 	"github.com/causeway-mirror/causeway/test/simulation"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -36,6 +37,10 @@ type site struct {
 	unreadable    []*period // when a fault may have kept the leader from reading the groups
 	listing       topicListing
 	registry      *registry // nil without the option "schemas"
+
+	threeBrokers, combinedQuorum bool             // the options
+	brokers                      *brokers.Cluster // nil if the cluster has one broker
+	lostBrokers                  []int32
 }
 
 // process is a `causeway run`.
@@ -260,6 +265,9 @@ func (w *world) startSite(s *site) {
 	if s.id == "" || !w.has("same-cluster-id") {
 		s.id = w.unique("cluster-")
 	}
+	s.threeBrokers = w.has("three-brokers")
+	s.combinedQuorum = w.has("combined-quorum")
+	s.lostBrokers = nil
 	s.cluster = w.startCluster(w.t, w.net, s, s.id)
 	s.client = w.newClient(s)
 	s.admin = kadm.NewClient(s.client)
