@@ -47,6 +47,9 @@
 //  16. Every record that was acknowledged before a recovery point is on the standby, or in a known gap. That covers the times
 //     of the route and of each topic, in the status after every step, in a dry run and in a report. A ready route has a recent
 //     recovery point. No group repeats more records than the limit in the report.
+//  17. The loss of one broker of three, and a rolling restart, cause no condition with the severity error, and the route becomes
+//     healthy again by itself. A route whose active cluster has had only one broker for 90 s is not healthy. A failover does
+//     not wait for a source that has lost brokers. A copy has the replication factor of its source, unless the route sets one.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`. If a
 // route was ready then, and applications have only used it normally since, no report excuses a flaw: a promote has no blocker,
@@ -133,6 +136,15 @@
 // With `other-teams`, both registries also have a subject that is not mirrored. Its IDs do not collide at the start. It gets
 // a new version after each step, and before each write of the mirror.
 //
+// A quarter of all scenarios has the option `three-brokers` (package brokers). The applications' topics then have three
+// replicas, and min.insync.replicas is 2. The steps `lose-broker` and `lose-two-brokers` kill, freeze or stop brokers until the
+// next `heal`: the coordinator of a group, the leader of a partition, or a given broker. `roll-brokers` restarts one after the
+// other. They also happen within cutovers, and the loss of two brokers replaces half of the outages. With `watch`, the step
+// starts from a healthy route and checks the status under property 17. With `combined-quorum`, Metadata stays stale while
+// two brokers are down. The running clients notice these faults. The other applications only stop while two brokers are down.
+//
+//	three-brokers; lose-broker t1 standby watch freeze b0; heal; lose-two-brokers t1 active continue kill leader; failover all accept
+//
 // No scenario lets the standby of a topic both lose records and get the writes of another producer, because Causeway
 // assumes that this does not happen. Some regressions do both, to show that a rebuild still deletes no unlisted record.
 //
@@ -177,6 +189,7 @@
 //	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink one scenario for each kind of violation
 //	go test ./test/lifecycle -seeds 1-200 -shrink 0 -known 'no-way-out'  # ignore these violations; print scenarios in full
 //	go test ./test/lifecycle -seeds 1-200 -with same-offsets             # only the scenarios with an option
+//	go test ./test/lifecycle -seeds 1-200 -three-brokers                 # every seed with three brokers, and their faults
 //	go test ./test/lifecycle -run 'Regressions/regressions.txt:19$'      # the regression in that line
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
 //	go test ./test/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario
@@ -192,10 +205,10 @@
 // its simulated clock, so timeouts take no time.
 //
 // A killed process is cut off and then stopped. A frozen process is cut off by links that deliver its bytes later, but its
-// timers still run. Each cluster has one broker, and every topic has one replica. An embedded cluster only reports a higher
-// replication factor. On real brokers, the steps `offline`, `lag` and `fail` do nothing. Outside the gateways, a group
-// has at most one member on each cluster, with the classic protocol. The running clients use neither TLS nor SASL, and
-// commit no offsets in transactions.
+// timers still run. Without `three-brokers`, each cluster has one broker, and an embedded cluster only reports a higher
+// replication factor. A real cluster always has one broker, and the steps `offline`, `lag`, `fail` and those for single brokers
+// do nothing there. Outside the gateways, a group has at most one member on each cluster, with the classic protocol.
+// The running clients use neither TLS nor SASL, and commit no offsets in transactions.
 //
 // # Files
 //
@@ -218,6 +231,7 @@
 //	registries_test.go  the property 14, for the registries, actions and scenarios of schemas_test.go
 //	teams_test.go     the other teams that use the registries
 //	recoverypoint_test.go  the property 16
+//	brokers_test.go   the property 17, and the faults of single brokers
 //	rebuild_test.go   `topics rebuild`, and the decisions of a failback
 //	config_test.go, rules_test.go  the configuration file
 //	world_test.go     one run, with its processes
