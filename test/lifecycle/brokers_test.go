@@ -243,6 +243,12 @@ func (w *world) rollBrokers(a arguments) {
 	w.checkRidesOut(a, "rolling-restart", roll)
 }
 
+// waitsForBrokers reports whether the operator gives up a rebuild, because it would create topics with fewer replicas.
+func (w *world) waitsForBrokers(refused cutoverResult) bool {
+	lacksBroker := func(s *site) bool { return len(s.lostBrokers) > 0 }
+	return slices.Contains(refused.codes, "topic_settings_lost") && slices.ContainsFunc(w.sites[:], lacksBroker)
+}
+
 // startWatch reports whether the step asks for the checks of property 17, and the route is healthy before the fault.
 func (w *world) startWatch(a arguments) bool {
 	if !a.is("watch") || w.racing || len(w.faults) > 0 || w.transaction != nil || w.offsets != nil || w.registryFails() {

@@ -108,7 +108,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
 	}
-	if accept && len(result.acceptable) > 0 {
+	if accept && len(result.acceptable) > 0 && !w.waitsForBrokers(result) {
 		expected = expected && !result.disturbed // the fault may still last
 		w.accepted = result.acceptable
 		w.acceptRisks(s, result)
