@@ -47,6 +47,7 @@ type attempt struct {
 // memory is what one leader remembers between the attempts of a plan. The next leader starts with an empty one.
 type memory struct {
 	growth *observe.Growth
+	source *sourceBudget // a failover reads its source only through it
 
 	fetched  map[route.Partition]route.Offset // the positions of the workers at the first attempt of flush
 	complete map[route.Partition]time.Time    // the recovery points of a failover, from before the workers were stopped
@@ -70,6 +71,7 @@ func (s *steps) newMemory(data *planData) *memory {
 	standby, _ := s.tools.rebuildClusters(!data.procedure().Reverses)
 	return &memory{
 		growth:       cmp.Or(data.growth, &observe.Growth{}),
+		source:       cmp.Or(data.sourceBudget, &sourceBudget{}),
 		firstSeen:    map[string]time.Time{},
 		transactions: openTransactions{aborted: map[string][]string{}},
 		held:         heldLogs{},

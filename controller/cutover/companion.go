@@ -106,9 +106,9 @@ func (c *companionChecker) catchUpTimeout(try *attempt) time.Duration {
 // flushCompanion gives the companion a last chance in a failover whose source still responds. The dry run has reported
 // the limits already.
 func (c *companionChecker) flushCompanion(ctx context.Context, try *attempt) error {
-	if try.started() && try.data.WithSource {
-		ctx, cancel := context.WithTimeout(ctx, c.readTimeout)
-		defer cancel()
+	if try.started() && !try.memory.source.usedUp() {
+		ctx, done := try.memory.source.limit(ctx)
+		defer done()
 		c.companion.CatchUp(ctx, try.Names(), false)
 	}
 	return nil

@@ -35,8 +35,6 @@ type planData struct {
 	Patterns []string `json:"patterns,omitempty"`
 	// Skipped lists the selected topics for which the cutover was done before this plan, sorted.
 	Skipped []string `json:"skipped,omitempty"`
-	// WithSource is true if the source was reachable when the plan started.
-	WithSource bool `json:"with_source"`
 	// RemovedGateways lists the unresponsive gateways that the request has removed. An early end does not revert that.
 	RemovedGateways []string `json:"removed_gateways,omitempty"`
 	// ExcludedGateways lists the gateways that did not confirm the hold in time.
@@ -58,6 +56,8 @@ type planData struct {
 
 	// growth starts with the dry run, so that the first step need not wait for a whole quiet period. It is not stored.
 	growth *observe.Growth
+	// sourceBudget starts with the dry run too, and is not stored. Only a failover uses it.
+	sourceBudget *sourceBudget
 	// requested is true if this leader has received the request for the plan. It is not stored.
 	requested bool
 }

@@ -36,7 +36,8 @@ type Config struct {
 	Quiet time.Duration
 	// Poll is the minimum pause between two attempts at a step.
 	Poll time.Duration
-	// ReadTimeout limits one read of a cluster's log offsets. A cluster that takes longer counts as unreachable.
+	// ReadTimeout limits one read of a cluster's log offsets. A cluster that takes longer counts as unreachable. It is also
+	// the time that a failover spends on its source in total.
 	ReadTimeout time.Duration
 	// WatchInterval is the interval at which the old source of the promoted topics is checked for new records.
 	WatchInterval time.Duration
@@ -133,6 +134,7 @@ type GroupSyncer interface {
 // ConfigSyncer is the route's config sync and ACL sync. *metasync.Syncer implements it and documents the methods.
 type ConfigSyncer interface {
 	Plan(ctx context.Context) metasync.Plan
+	Sync(ctx context.Context) (ready bool, err error)
 	Release(ctx context.Context, req metasync.Request) (metasync.Released, error)
 	OtherWriters(ctx context.Context, topics []metasync.Topic) (map[string]string, error)
 	Reclaim(ctx context.Context, topics []metasync.Topic) ([]metasync.Change, error)
@@ -291,9 +293,9 @@ type groupSync struct{ GroupSyncer }
 func (g groupSync) enabled() bool { return g.GroupSyncer != nil && g.Enabled() }
 
 // sync runs a round of group sync. It returns nil if group sync is off.
-func (g groupSync) sync(ctx context.Context, withSource bool) (synced *groupsync.Status, err error) {
+func (g groupSync) sync(ctx context.Context, req groupsync.Request) (synced *groupsync.Status, err error) {
 	if g.enabled() {
-		synced, err = g.SyncNow(ctx, groupsync.Request{WithoutSource: !withSource})
+		synced, err = g.SyncNow(ctx, req)
 	}
 	return synced, err
 }

@@ -23,6 +23,9 @@ import (
 // failover moves the topics after the source is lost. No step needs the source. The records that were not mirrored
 // stay there, and become a known gap when the source returns. switch.go has the variant for running clients.
 //
+// A source that still responds gives newer offsets, configs, ACLs and schemas, and an exact report. Each such read goes
+// through the sourceBudget, and none takes place while the gateways have paused their clients.
+//
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe. promote.go has
 // the code of the last three steps, which both procedures share.
 func (s *steps) failover() *procedure {
@@ -40,7 +43,7 @@ func (s *steps) failover() *procedure {
 			// Fences the workers, because one that is cut off together with the source can return with batches in memory.
 			// It then stores where the copies end. The next leader finds the fence in place, and reads the same offsets.
 			s.fencer.recordStep(s.fencer.recordAndReport),
-			// Applies the configs and ACLs that were stored while the source was up, and lists the Kafka Connect source
+			// Applies the configs and ACLs that were last stored from the source, and lists the Kafka Connect source
 			// connectors to rewind. An error that persists becomes a warning. The next leader applies what still differs.
 			// It lists the connectors without the recovery points, which were only in memory.
 			s.releaser.releaseStoredStep(),
@@ -58,35 +61,60 @@ func (s *steps) failover() *procedure {
 
 // flusher has the steps of a failover that save what the workers and group sync still know of the source.
 type flusher struct {
-	spills   bool
-	groups   groupSync
-	observer *observe.Observer
-	comparer *standby.Comparer
+	spills    bool
+	groups    groupSync
+	configs   ConfigSyncer
+	inventory Inventory
+	observer  *observe.Observer
+	comparer  *standby.Comparer
 
 	reader           topicReader
 	selector         topicSelector
-	limitChecker     limitChecker
 	companionChecker companionChecker
 }
 
-// observeForFailover reads what the dry run needs. It tries to reach the source. The steps read the source only
-// if it has responded here.
+// observeForFailover reads what the dry run needs. It reads the source in the order of importance, because the first
+// read that hangs is the last one.
 func (f *flusher) observeForFailover(ctx context.Context, try *attempt) (*observe.Observation, error) {
-	observed, err := f.reader.observeWithForecast(ctx, try)
+	observed, err := f.reader.observeWithForecast(ctx, try, try.memory.source.limit)
 	if err != nil {
 		return nil, err
+	}
+	if observed.Source.Err != nil {
+		try.memory.source.giveUp()
 	}
 	if observed.Target.Err != nil {
 		f.comparer.Record(observed)
 		return observed, nil //nolint:nilerr // the checks report an unreachable cluster as a blocker
 	}
-	if try.request.DryRun && try.data.WithSource { // the command does not wait for it, because it causes only warnings
-		f.limitChecker.refreshInventory(ctx, try)
-	}
 	observed = f.observer.WithFillers(ctx, observed)
 	f.comparer.Record(observed)
 	synced, err := f.syncForFailover(ctx, try)
-	return observed.WithGroups(synced), err
+	if err != nil {
+		return nil, err
+	}
+
+	if observed.Source.Err == nil { // otherwise source_unreachable says that all values are the last known ones
+		f.syncConfigs(ctx, try)
+	}
+	if try.request.DryRun && f.inventory != nil { // the command does not wait for it, because it causes only warnings
+		_ = try.memory.source.read(ctx, f.inventory.Refresh) // the status reports a result that is too old
+	}
+	return observed.WithGroups(synced), nil
+}
+
+// syncConfigs runs a round of config sync and ACL sync, which stores the values that the step "release" applies.
+func (f *flusher) syncConfigs(ctx context.Context, try *attempt) {
+	if f.configs == nil {
+		return
+	}
+	err := try.memory.source.read(ctx, func(ctx context.Context) error {
+		_, err := f.configs.Sync(ctx)
+		return err
+	})
+	if err != nil && try.memory.source.usedUp() { // the status reports any other error
+		try.notes.Add(finding.Of(status.SyncFailed), "{source} has not responded in time, so an earlier round of the sync applies")
+	}
 }
 
 const (
@@ -106,7 +134,15 @@ func (f *flusher) syncForFailover(ctx context.Context, try *attempt) (*groupsync
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	synced, err := f.groups.sync(limited, try.data.WithSource)
+
+	var synced *groupsync.Status
+	err := try.memory.source.read(limited, func(ctx context.Context) (err error) {
+		synced, err = f.groups.sync(ctx, groupsync.Request{})
+		return err
+	})
+	if err != nil { // this also interrupts a periodic round that waits for the source
+		synced, err = f.groups.sync(limited, groupsync.Request{WithoutSource: true})
+	}
 	if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 		return synced, err
 	}

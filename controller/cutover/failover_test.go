@@ -24,6 +24,8 @@ type failingRelease struct {
 	calls int
 }
 
+func (*failingRelease) Sync(context.Context) (bool, error) { return true, nil }
+
 func (r *failingRelease) Release(context.Context, metasync.Request) (metasync.Released, error) {
 	r.calls++
 	if r.calls <= len(r.errs) {
@@ -42,12 +44,10 @@ func TestReleaseOutlastsAnOutageOfTheStoreButNotAPermanentError(t *testing.T) {
 		calls   int
 		warning string
 	}{
-		"outage":                {outage, len(outage) + 1, ""},
-		"error after an outage": {slices.Concat(outage, damage[:1]), len(outage) + 2, ""},
-		"permanent error":       {damage, releaseAttempts, offsets.ErrCorrupt.Error()},
-		"outage in the last attempt": {
-			slices.Concat(damage[:releaseAttempts-1], outage), releaseAttempts + len(outage), offsets.ErrCorrupt.Error(),
-		},
+		"outage":                     {outage, len(outage) + 1, ""},
+		"error after an outage":      {slices.Concat(outage, damage[:1]), len(outage) + 2, ""},
+		"permanent error":            {damage, releaseAttempts, offsets.ErrCorrupt.Error()},
+		"outage in the last attempt": {slices.Concat(damage[:releaseAttempts-1], outage), releaseAttempts + len(outage), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -69,7 +69,6 @@ func (c *limitChecker) recheckLimits(_ context.Context, try *attempt) error {
 // checkFailoverLimits lists the limits of the readiness. A failover cannot change what the source has, and must not
 // wait.
 func (c *limitChecker) checkFailoverLimits(_ context.Context, try *attempt) error {
-	try.background.Wait()
 	// The command does not trust the status about an outage, and finds out by storing its plan.
 	try.add(check.Outages(c.observer.WithLastStatus(try.observed)))
 	try.add(c.delayedDifferences(try))
@@ -149,7 +148,7 @@ func (c *routeChecker) checkWayBack(_ context.Context, try *attempt) {
 // checkOtherFailovers is like checkWayBack, but also lists the other routes that have lost the same source.
 func (c *routeChecker) checkOtherFailovers(ctx context.Context, try *attempt) {
 	c.checkWayBack(ctx, try)
-	if try.data.WithSource {
+	if try.observed != nil && try.observed.Source.Err == nil {
 		return
 	}
 	for _, other := range c.topology.Others().SameSource {

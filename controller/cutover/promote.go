@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
@@ -113,7 +114,7 @@ type drainer struct {
 // observeForPromote reads what the dry run needs.
 func (d *drainer) observeForPromote(ctx context.Context, try *attempt) (*observe.Observation, error) {
 	d.limitChecker.refreshInventory(ctx, try)
-	observed, err := d.reader.observeWithForecast(ctx, try)
+	observed, err := d.reader.observeWithForecast(ctx, try, observe.BothClusters)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +126,7 @@ func (d *drainer) observeForPromote(ctx context.Context, try *attempt) (*observe
 	if !try.data.movesClients() { // the time of the group sync then counts towards the quiet period
 		try.memory.growth.Track(observed, time.Now(), d.quiet)
 	}
-	synced, err := d.groups.sync(ctx, try.data.WithSource)
+	synced, err := d.groups.sync(ctx, groupsync.Request{})
 	return observed.WithGroups(synced), err
 }
 
@@ -203,7 +204,7 @@ func (d *drainer) syncAndObserve(ctx context.Context, try *attempt) (*observe.Ob
 	if err := d.selector.addNewTopics(ctx, try); err != nil {
 		return nil, err
 	}
-	synced, err := d.groups.sync(ctx, try.data.WithSource)
+	synced, err := d.groups.sync(ctx, groupsync.Request{})
 	if err != nil {
 		return nil, err
 	}
@@ -484,29 +485,37 @@ func storeEndings(
 	return store.Put(ctx, topicstate.Change{Promoted: records})
 }
 
-// reportOffsets adds the cutover offsets of recorded topics to the report. If the source was reachable at the start,
-// it first compares both logs.
-func (f *fencer) reportOffsets(ctx context.Context, try *attempt, observed *observe.Observation) (err error) {
+// reportOffsets compares both logs of recorded topics, and adds their cutover offsets to the report. The watcher repeats
+// the comparison of a partition that has failed, or for which a failover had no time left.
+func (f *fencer) reportOffsets(ctx context.Context, try *attempt, observed *observe.Observation) error {
 	if len(observed.Topics) == 0 {
 		return nil
 	}
 	var proven map[route.Partition]boundary.Boundary
-	if try.data.WithSource { // the watcher repeats the measurement of a partition that has failed
-		if observed, err = f.observer.Logs(ctx, observed.Topics, observe.BothClusters); err != nil {
-			return err
-		}
-		measured, err := f.finder.Measure(ctx, observed, gaps.ForReport)
+	compare := func(ctx context.Context) error {
+		both, err := f.observer.Logs(ctx, observed.Topics, observe.BothClusters)
 		if err != nil {
 			return err
 		}
+		measured, err := f.finder.Measure(ctx, both, gaps.ForReport)
+		if err != nil {
+			return err
+		}
+		observed = both
 		proven = measured.Boundaries
+		return nil
+	}
+	if try.procedure.Move.Forced {
+		_ = try.memory.source.read(ctx, compare) // after an error, the report says that the missing records are unknown
+	} else if err := compare(ctx); err != nil {
+		return err
 	}
 
 	promoted := f.records.Table().Select(observed.Selects)
 	try.data.setPartitions(promoted, observed.WithGaps(f.gaps.Known()))
 	try.data.setRecoveryPoints(promoted)
 	if try.procedure.Move.Forced {
-		try.data.boundRepeats(promoted, !try.data.WithSource)
+		try.data.boundRepeats(promoted, try.memory.source.usedUp())
 	}
 	try.add(check.GapsLeftBehind(observed.WithGaps(f.gaps.Known())))
 	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven})
@@ -590,8 +599,9 @@ func (r *releaser) attemptRelease(ctx context.Context, try *attempt) error {
 	earlier := try.memory.releaseErrors
 	last := len(earlier) >= releaseAttempts-1
 
-	// The last attempt does not read the source, which may have been lost since the plan started.
-	err := r.applyWithheld(ctx, try, metasync.Request{Cutover: try.Plan.ID, WithSource: try.data.WithSource && !last})
+	// The last attempt of a promote does not read the source, which may have been lost since the plan started.
+	drained := try.procedure.Move.Drained
+	err := r.applyWithheld(ctx, try, metasync.Request{Cutover: try.Plan.ID, WithSource: drained && !last})
 	switch {
 	case errors.Is(err, offsets.ErrUnavailable):
 		return err
@@ -600,7 +610,7 @@ func (r *releaser) attemptRelease(ctx context.Context, try *attempt) error {
 		return err
 	case err != nil:
 		try.found.Add(finding.Of(status.ConfigDiffers), err.Error())
-	case last && try.data.WithSource:
+	case last && drained:
 		try.found.Add(finding.Of(status.ConfigDiffers), earlier[len(earlier)-1].Error())
 	}
 	return nil
@@ -612,7 +622,7 @@ func (r *releaser) previewRelease(ctx context.Context, try *attempt) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.readTimeout)
 	defer cancel()
-	if err := r.applyWithheld(ctx, try, metasync.Request{WithSource: try.data.WithSource, DryRun: true}); err != nil {
+	if err := r.applyWithheld(ctx, try, metasync.Request{WithSource: try.procedure.Move.Drained, DryRun: true}); err != nil {
 		try.found.Add(finding.Of(status.SyncFailed), err.Error())
 	}
 	return nil

@@ -21,12 +21,13 @@ type topicReader struct {
 }
 
 // observeWithForecast observes the topics of a new plan, and sets the cutover offsets that they would have now.
-func (r *topicReader) observeWithForecast(ctx context.Context, try *attempt) (*observe.Observation, error) {
-	observed, err := r.observeCommitted(ctx, try)
+func (r *topicReader) observeWithForecast(
+	ctx context.Context, try *attempt, clusters observe.Clusters,
+) (*observe.Observation, error) {
+	observed, err := r.observer.Committed(ctx, try.topics(), clusters)
 	if err != nil {
 		return nil, err
 	}
-	try.data.WithSource = observed.Source.Err == nil
 	forecast := observed.IfPromoted()
 	try.data.setPartitions(forecast, observed)
 	try.data.setRecoveryPoints(forecast)
@@ -35,7 +36,7 @@ func (r *topicReader) observeWithForecast(ctx context.Context, try *attempt) (*o
 }
 
 func (r *topicReader) observeCommitted(ctx context.Context, try *attempt) (*observe.Observation, error) {
-	return r.observer.Committed(ctx, try.topics())
+	return r.observer.Committed(ctx, try.topics(), observe.BothClusters)
 }
 
 // stalledTransactions returns the transactions that stay open for a period. A producer that commits regularly

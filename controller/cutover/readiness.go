@@ -72,7 +72,12 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 		checks.Go(func() { result.Differences = differences(current.configs.Plan(limited), topics) })
 	}
 
-	observed, err := current.observer.All(ctx, topics, observe.Clusters(len(topics) > 0))
+	source := &sourceBudget{remaining: current.cfg.ReadTimeout} // it runs at the same time as that of the checks
+	clusters := source.limit
+	if len(topics) == 0 {
+		clusters = observe.TargetOnly
+	}
+	observed, err := current.observer.All(ctx, topics, clusters)
 	if err != nil {
 		return Readiness{}, err
 	}
@@ -89,7 +94,8 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 	if err != nil {
 		return Readiness{}, err
 	}
-	if len(mirrored) > len(topics) { // the verdict also covers the other topics, and those that were just discovered
+	// The verdict also covers the other topics, and those that were just discovered.
+	if len(mirrored) > len(topics) && !source.usedUp() {
 		current.comparer.Refresh(ctx)
 	}
 	verdict, err := current.mirror.Status(ctx)

@@ -228,7 +228,7 @@ func (r *Report) recoveryPointOf(topics map[string]observe.Topic) (earliest time
 }
 
 // boundRepeats raises RepeatsAtMost to the cutover offsets. The mirror may have copied more records since the last round of
-// group sync, and a group may have read them on the source. stale is true if that round has not read the source.
+// group sync, and a group may have read them on the source. stale is true if that round may not have read the source.
 func (r *Report) boundRepeats(promoted map[string]*topicstate.Promotion, stale bool) {
 	ends := map[route.Partition]route.Offset{}
 	for p, cut := range topicstate.Partitions(promoted) {

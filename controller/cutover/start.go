@@ -57,6 +57,8 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 			Topics:     maps.Clone(chosen.topics),
 			growth:     &observe.Growth{},
 			requested:  true,
+
+			sourceBudget: &sourceBudget{remaining: current.cfg.ReadTimeout},
 		},
 	}
 	if len(chosen.topics) == 0 && len(chosen.finished) > 0 && !next.notes.Blocks(req.Policy()) {

@@ -87,12 +87,13 @@ func newSteps(cfg Config, deps *Deps, l *leader) *steps {
 	}
 	s.flusher = flusher{
 		spills:           cfg.Spills,
+		configs:          deps.Configs,
+		inventory:        deps.Inventory,
 		groups:           l.groups,
 		observer:         l.observer,
 		comparer:         l.comparer,
 		reader:           s.reader,
 		selector:         s.selector,
-		limitChecker:     s.limitChecker,
 		companionChecker: s.companionChecker,
 	}
 	s.stopper = stopper{

@@ -217,11 +217,11 @@ func (w *readyWaiter) observeRunning(ctx context.Context, try *attempt) (*observ
 		}
 	}
 
-	observed, err := w.observer.Committed(ctx, awaited)
+	observed, err := w.observer.Committed(ctx, awaited, observe.BothClusters)
 	if err != nil || observed.Source.Err != nil || observed.Target.Err != nil {
 		return observed, err
 	}
-	synced, err := w.groups.sync(ctx, try.data.WithSource)
+	synced, err := w.groups.sync(ctx, groupsync.Request{})
 	return observed.WithGroups(synced), err
 }
 
@@ -354,7 +354,7 @@ func (w *readyWaiter) awaitLowLag(ctx context.Context, try *attempt) (finding.Se
 	deadline := time.Now().Add(max(catchUpTime, transactionGrace))
 	for {
 		last := time.Now().After(deadline)
-		observed, err := w.observer.Committed(ctx, try.observed.Topics)
+		observed, err := w.observer.Committed(ctx, try.observed.Topics, observe.BothClusters)
 		if err != nil {
 			return nil, err
 		}
@@ -519,7 +519,7 @@ func (h *holder) commitDrained(ctx context.Context, try *attempt) error {
 		return err
 	})
 	reading.Go(func() (err error) {
-		synced, err = h.groups.sync(ctx, try.data.WithSource)
+		synced, err = h.groups.sync(ctx, groupsync.Request{})
 		return err
 	})
 	if err := reading.Wait(); err != nil {

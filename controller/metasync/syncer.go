@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -90,7 +91,7 @@ type Syncer struct {
 
 	clock func() time.Time
 
-	syncing sync.Mutex // allows one round at a time; lock it before applying and mu
+	syncing backoff.Mutex // allows one round at a time; lock it before applying and mu
 	// applying is held while the target is changed. It is never held during a request to the source, which may hang.
 	applying sync.Mutex
 	releases atomic.Int64 // counts the calls of Release that have ended; it changes only while applying is held
@@ -197,7 +198,9 @@ func (s *Syncer) result(kind Kind) result {
 // Sync runs one round now, for each enabled kind. It reports changes and problems as events. It returns whether all
 // topics were ready, and the errors that the next round may not have. Changes that are Blocked are not errors.
 func (s *Syncer) Sync(ctx context.Context) (ready bool, err error) {
-	s.syncing.Lock()
+	if err = s.syncing.Lock(ctx); err != nil { // the running round may be waiting for an unreachable source
+		return false, err
+	}
 	defer s.syncing.Unlock()
 	ready = true
 	for _, kind := range []Kind{Configs, ACLs} {
@@ -235,7 +238,7 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err
 		changes = r.plan()
 		next.counts, next.warnings = s.reportChanges(kind, changes, next.warnings)
 	}
-	if ctx.Err() != nil { // the term has ended
+	if ctx.Err() != nil { // the term has ended, or a failover no longer waits
 		return changes, err
 	}
 	next.problem = s.reportError(kind, err, next.problem)

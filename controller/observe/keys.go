@@ -7,13 +7,16 @@ import (
 	"github.com/causeway-mirror/causeway/controller/keys"
 )
 
-// readKeys sets the verdicts on the keys in a new observation. It compares no key.
-func (o *Observer) readKeys(ctx context.Context, observed *Observation) {
+// readKeys sets the verdicts on the keys in a new observation. It compares no key. source is the context of Clusters.
+func (o *Observer) readKeys(ctx, source context.Context, observed *Observation) {
 	if o.deps.Keys == nil {
 		return
 	}
-	if withSource := observed.Source.Err == nil; withSource || observed.Target.Err == nil {
-		o.deps.Keys.Refresh(ctx, keyFacts(observed), withSource)
+	switch {
+	case observed.Source.Err == nil && source.Err() == nil:
+		o.deps.Keys.Refresh(source, keyFacts(observed), true)
+	case observed.Target.Err == nil:
+		o.deps.Keys.Refresh(ctx, keyFacts(observed), false)
 	}
 	o.assessKeys(observed)
 }

@@ -138,14 +138,19 @@ func (o *Observer) Workers(ctx context.Context) (*status.Status, error) {
 	return o.deps.Mirror.Status(ctx)
 }
 
-// Clusters selects the clusters that an observation reads.
-type Clusters bool
+// Clusters decides whether an observation reads the source, and for how long. It returns the context for all requests to
+// the source. The observation calls it just before the first such request, and calls done after the last one.
+type Clusters func(context.Context) (source context.Context, done context.CancelFunc)
 
-// The values of Clusters.
-const (
-	TargetOnly   Clusters = false
-	BothClusters Clusters = true
-)
+// BothClusters is the Clusters that adds no limit.
+func BothClusters(ctx context.Context) (context.Context, context.CancelFunc) { return ctx, func() {} }
+
+// TargetOnly is the Clusters whose context has ended with ErrNotRead.
+func TargetOnly(ctx context.Context) (context.Context, context.CancelFunc) {
+	source, cancel := context.WithCancelCause(ctx)
+	cancel(ErrNotRead)
+	return source, func() {}
+}
 
 // ErrNotRead is the error of the source in an observation with TargetOnly.
 var ErrNotRead = errors.New("the cluster was unreachable when the failover started")
@@ -180,7 +185,10 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 		return nothing.WithoutSource().WithStatus(verdict, start), nil
 	}
 
-	clusters := Clusters(verdict.Route.Unreachable != "source")
+	clusters := BothClusters
+	if verdict.Route.Unreachable == "source" {
+		clusters = TargetOnly
+	}
 	observed, err := o.Logs(ctx, topics, clusters)
 	if err == nil && differsPastCheckpoint(observed, verdict) {
 		o.commitCheckpoints(ctx)
@@ -259,7 +267,7 @@ func (o *Observer) Updated(observed *Observation) *Observation {
 func (o *Observer) WithKnownGaps(ctx context.Context, observed *Observation) *Observation {
 	next := observed.WithGaps(o.deps.Gaps.Known())
 	next.Search = o.deps.Search(next)
-	o.readKeys(ctx, next)
+	o.readKeys(ctx, ctx, next)
 	return next
 }
 
@@ -268,10 +276,10 @@ func (o *Observer) WithLastStatus(observed *Observation) *Observation {
 	return observed.WithStatus(o.deps.Mirror.LastStatus(), time.Now())
 }
 
-// Committed is like All for both clusters, but first makes the workers store their checkpoints.
-func (o *Observer) Committed(ctx context.Context, topics map[string]Topic) (*Observation, error) {
+// Committed is like All, but first makes the workers store their checkpoints.
+func (o *Observer) Committed(ctx context.Context, topics map[string]Topic, clusters Clusters) (*Observation, error) {
 	o.deps.Mirror.CommitCheckpoints(ctx)
-	return o.All(ctx, topics, BothClusters)
+	return o.All(ctx, topics, clusters)
 }
 
 // Logs is like All, but does not query the workers.
@@ -313,9 +321,11 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 	observed.Gaps = o.deps.Gaps.Known()
 	observed.Route = stored
 
+	source, done := clusters(ctx)
+	defer done()
 	var reading sync.WaitGroup
-	if clusters == BothClusters {
-		reading.Go(func() { observed.Source = o.Source(ctx, names...) })
+	if source.Err() == nil {
+		reading.Go(func() { observed.Source = o.Source(source, names...) })
 	}
 	observed.Target = o.Target(ctx, TargetsOf(topics)...)
 	reading.Wait()
@@ -328,13 +338,13 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 	}
 
 	if observed.Source.Err == nil && observed.Target.Err == nil {
-		limited, cancel := context.WithTimeout(ctx, o.timeout)
+		limited, cancel := context.WithTimeout(source, o.timeout)
 		defer cancel()
 		observed.StartsNotCompared = o.deps.CompareStarts(limited, observed, began)
 		observed.Gaps = o.deps.Gaps.Known()
 	}
 	observed.Search = o.deps.Search(observed)
-	o.readKeys(ctx, observed)
+	o.readKeys(ctx, source, observed)
 	return observed, ctx.Err()
 }
 

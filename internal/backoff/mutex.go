@@ -14,17 +14,25 @@ type Mutex struct {
 
 // Lock acquires the lock, or returns the error of ctx. It acquires a free lock even if ctx has ended.
 func (m *Mutex) Lock(ctx context.Context) error {
-	m.once.Do(func() { m.held = make(chan struct{}, 1) })
-	select {
-	case m.held <- struct{}{}:
+	if m.TryLock() {
 		return nil
-	default:
 	}
 	select {
 	case m.held <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// TryLock acquires the lock if it is free, and reports whether it has done so.
+func (m *Mutex) TryLock() bool {
+	m.once.Do(func() { m.held = make(chan struct{}, 1) })
+	select {
+	case m.held <- struct{}{}:
+		return true
+	default:
+		return false
 	}
 }
 
