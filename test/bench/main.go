@@ -58,6 +58,7 @@ func parts() []part {
 		{"groups", (*testEnv).groups},
 		{"group-rounds", (*testEnv).groupRounds},
 		{"promote", (*testEnv).promote},
+		{"frozen", (*testEnv).frozen},
 		{"latency", (*testEnv).latency},
 		{"gateway", (*testEnv).gateway},
 		{"gateway-latency", (*testEnv).gatewayLatency},
