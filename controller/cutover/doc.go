@@ -40,6 +40,7 @@
 //   - A rebuild deletes a record only if it has just found a copy on the active cluster, if that cluster has compacted
 //     the record, or if the operator has discarded it. The topic returns with its own settings.
 //   - The clients of gateways move with all topics, or not at all.
+//   - All reads of the source in a failover share one short timeout (source_budget.go).
 //   - A number of missing records is exact, or it is -1. It is exact only if the source was read.
 //
 // The package sets no verdict. Manager.Facts reports the promoted partitions and the gaps to package status, and

@@ -19,7 +19,8 @@ type Request struct {
 	Topics []Topic
 	// WholeRoute is true if the cutover ends the discovery of topics.
 	WholeRoute bool
-	// WithSource reads the source. Otherwise Release uses the ACLs and the topic configs that the last round has seen.
+	// WithSource reads the source, as a promote does. Otherwise Release uses the ACLs and the topic configs that the last
+	// round has seen.
 	WithSource bool
 	// DryRun changes nothing.
 	DryRun bool
