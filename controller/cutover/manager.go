@@ -211,6 +211,7 @@ func (m *Manager) Placement(ctx context.Context, discover bool) (Placement, erro
 	}
 
 	placement := placementOf(current.own.snapshot(), lost, m.deps.Route.Direction)
+	placement.Healthy = current.mirror.LastStatus().Route.Healthy
 	if discoveryErr != nil { // a promote can be repeated after its source was shut down
 		placement.DiscoveryError = discoveryErr.Error()
 	}

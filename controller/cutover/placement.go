@@ -19,6 +19,8 @@ type Placement struct {
 	Deleted []string `json:"deleted,omitempty"`
 	// DiscoveryError is why a requested discovery has failed. Topics may then lack a new topic.
 	DiscoveryError string `json:"discovery_error,omitempty"`
+	// Healthy is true if the latest status of the direction is healthy, so that neither of its clusters is known to be lost.
+	Healthy bool `json:"healthy,omitempty"`
 }
 
 // MayMirror reports whether the direction mirrors a topic, or may have one that it could not discover.

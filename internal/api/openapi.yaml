@@ -1911,6 +1911,7 @@ components:
         topics: {type: array, items: {$ref: '#/components/schemas/PlacedTopic'}}
         deleted: {type: array, items: {type: string}, description: The topics that were deleted on their active cluster. Their copies stay.}
         discovery_error: {type: string, description: Why the requested discovery has failed.}
+        healthy: {type: boolean, description: The latest status of the direction is healthy.}
     TopicHistory:
       type: object
       required: [known, direction, generation]

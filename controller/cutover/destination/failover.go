@@ -22,8 +22,10 @@ func failOver(asked query, inbound, outbound side, coming match, own topicList) 
 		return asked.run(inbound, slices.Concat(coming.patterns, coming.unmatched))
 	}
 
-	// Only a pattern that may be a typo justifies a delay while topics have to move.
-	worthWaiting := len(coming.unmatched) > 0 || !urgent && outbound.Listed
+	// Only a pattern that may be a typo justifies a delay while topics have to move. A dry run on a healthy route is a check
+	// of the readiness, and no disaster.
+	onlyCheck := asked.req.DryRun && inbound.known().Healthy
+	worthWaiting := len(coming.unmatched) > 0 || (!urgent || onlyCheck) && outbound.Listed
 	if worthWaiting && !missing {
 		if leaving, err := asked.patterns.in(outbound); err == nil {
 			asked.req.Omitted = notOnDestination(leaving.topics.owned().without(own), handedOver)

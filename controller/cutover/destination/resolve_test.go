@@ -212,3 +212,28 @@ func TestRefusedRetirementNamesTheTopicsThatNeedNoLostDirection(t *testing.T) {
 	decision, err := Resolve(of, req)
 	require.Equal(t, "reverse x", outcome(&decision, err))
 }
+
+// Regression test: between two waves, each dry run warned that the active cluster of the other topics is unknown.
+func TestDryRunOfAFailoverReadsTheOtherDirectionOnlyIfTheRouteIsHealthy(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		dryRun, healthy bool
+		reverse, want   string
+	}{
+		{true, true, "x:mirrored", "forward"},
+		{true, true, "lost", "forward !.* !x"},
+		{true, false, "unneeded", "forward !.* !x"},
+		{false, true, "unneeded", "forward !.* !x"},
+	} {
+		forward := directionOf(t, "x:failed_back y:mirrored")
+		placement, err := forward.Placement()
+		require.NoError(t, err)
+		placement.Healthy = row.healthy
+		forward.Placement = func() (cutover.Placement, error) { return placement, nil }
+
+		both := Route{Source: "a", Target: "b", Forward: forward, Reverse: directionOf(t, row.reverse)}
+		request := cutover.Request{Options: cutover.Options{Kind: cutover.Failover, To: "b"}, DryRun: row.dryRun}
+		decision, err := Resolve(both, request)
+		require.Equal(t, row.want, outcome(&decision, err), "%+v", row)
+	}
+}
