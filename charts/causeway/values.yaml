@@ -32,7 +32,7 @@ config:
   #   source: {name: sjc1, bootstrap: ["kafka-a:9092"]}
   #   target: {name: dca1, bootstrap: ["kafka-b:9092"]}
   #   topics: {include: ["orders"]}
-  # coordination: {zookeeper: "zookeeper:2181"} # only if mode=cluster; ci/zookeeper-values.yaml adds auth and tls
+  # coordination: {zookeeper: "zookeeper:2181", zookeeper_site: dca1} # only if mode=cluster; see ci/zookeeper-values.yaml
   log: {format: json}
 
 # The pod that checks the configuration, for `helm test`, before each upgrade, and before each sync of Argo CD.

@@ -53,6 +53,8 @@ type Config struct {
 	TopicConfigs topicconfig.Policy
 	// Spills is true if workers may have spill files that they do not report, for example because they are down.
 	Spills bool
+	// StateOnTarget names the part of the state that the opposite direction would lose with its source, or is empty.
+	StateOnTarget string
 	// ReadOnly is true if the API of this process cannot start a cutover. A stored plan is then not executed either.
 	ReadOnly bool
 }

@@ -101,6 +101,9 @@ type routeChecker struct {
 	target      *boundary.Cluster
 	configs     ConfigSyncer
 	topology    Topology
+
+	stateOnTarget string // see Config
+	ignored       func() []status.Ignore
 }
 
 // checkOtherGateways lists the clients that use the plan's topics through the gateways of another route, and that
@@ -161,6 +164,9 @@ func (c *routeChecker) checkOtherFailovers(ctx context.Context, try *attempt) {
 // checkOpposite checks that the opposite direction may mirror the topics, that its workers would start them, and that it
 // can fill holes with markers if the route preserves offsets. Other checks report an unreachable source.
 func (c *routeChecker) checkOpposite(ctx context.Context, try *attempt) {
+	if c.stateOnTarget != "" && !status.Ignored(c.ignored(), status.StateOnSource.OfRoute("")) {
+		try.notes.Add(finding.Of(status.StateOnTarget), c.stateOnTarget)
+	}
 	if err := c.topology.Check(ctx, try.topics()); err != nil {
 		try.found.Add(finding.Of(status.FailbackImpossible), err.Error())
 		return

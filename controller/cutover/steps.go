@@ -67,6 +67,9 @@ func newSteps(cfg Config, deps *Deps, l *leader) *steps {
 		target:      deps.Target,
 		configs:     deps.Configs,
 		topology:    deps.Opposite,
+
+		stateOnTarget: cfg.StateOnTarget,
+		ignored:       deps.Ignored,
 	}
 	s.companionChecker = companionChecker{
 		readTimeout: cfg.ReadTimeout,

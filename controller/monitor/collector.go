@@ -62,8 +62,8 @@ type Deps struct {
 	Ignored func() []status.Ignore
 	// CatalogProblem returns the reason why the list of routes may be incomplete, or nil.
 	CatalogProblem func() error
-	// StateOnSource is true if the route would lose its state together with its source cluster.
-	StateOnSource bool
+	// StateLimits says why the route would or might lose its state together with its source cluster.
+	StateLimits []status.Condition
 
 	// Each of the remaining fields is nil if the route does not have that component.
 	Source, Target *clients.Set
@@ -395,8 +395,8 @@ func (c *Collector) addCutovers(facts *status.Facts, assigned []string) {
 	standbys := slices.DeleteFunc(slices.Clone(assigned), func(name string) bool { return facts.CopyOnly[name] != "" })
 	facts.Comparison = c.deps.Cutovers.Comparison(standbys)
 	promoted, ofRoute := c.deps.Cutovers.Facts(assigned)
-	if c.deps.StateOnSource && len(assigned) > 0 {
-		ofRoute = append(ofRoute, status.StateOnSource.OfRoute(""))
+	if len(standbys) > 0 {
+		ofRoute = append(ofRoute, c.deps.StateLimits...)
 	}
 	facts.Expected = append(facts.Expected, promoted...)
 	facts.Process.Conditions = append(facts.Process.Conditions, ofRoute...)

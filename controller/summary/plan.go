@@ -159,6 +159,8 @@ func (c *Context) forecast(plan *cutover.Plan) string {
 		return "would be refused"
 	case len(waiting) > 0 || plan.Rebuilds() && !plan.Compared:
 		return "would wait, and may time out"
+	case sourceWorks(plan) && hasFinding(plan.Warnings, status.StateOnSource):
+		return "would be impossible if the site of " + cluster(c.Source) + " were lost now"
 	case sourceWorks(plan):
 		return "would succeed if " + cluster(c.Source) + " were lost now"
 	case hasFinding(plan.Blockers, status.SourceReachable):

@@ -65,7 +65,8 @@ func OfRoute(verdict *status.Route, c Context) *status.Summary {
 		problems = c.inOutage(problems)
 	}
 	addReadiness(s, verdict, down)
-	if down {
+	advisesFailover := down && !status.LacksState(verdict.Conditions)
+	if advisesFailover {
 		c.addAdvice(s)
 	}
 	c.addData(s, verdict, down)
@@ -82,9 +83,10 @@ func OfRoute(verdict *status.Route, c Context) *status.Summary {
 
 	failover := c.command(cutover.Options{Kind: cutover.Failover, To: c.Target}, nil)
 	switch {
-	case down && verdict.FailoverPossible:
+	case !advisesFailover:
+	case verdict.FailoverPossible:
 		s.Next = []status.NextStep{{Label: labelFailOver, Command: failover}}
-	case down:
+	default:
 		s.Next = []status.NextStep{{Label: "To see what a failover needs", Command: failover + " --dry-run"}}
 	}
 	return s
@@ -214,6 +216,8 @@ func OfReadiness(readiness *cutover.Readiness, c Context) *status.Summary {
 	switch {
 	case !readiness.FailoverPossible:
 		s.Headline += "would be refused, or would wait."
+	case readiness.SourceReachable && status.Has(readiness.Problems, status.StateOnSource):
+		s.Headline += "would be impossible if the site of " + cluster(c.Source) + " were lost now."
 	case readiness.SourceReachable:
 		s.Headline += "would succeed if " + cluster(c.Source) + " were lost now."
 	default:
@@ -225,7 +229,7 @@ func OfReadiness(readiness *cutover.Readiness, c Context) *status.Summary {
 		problems = c.inOutage(problems)
 	}
 	add(s, "Readiness", explained(readiness.Failover))
-	if down {
+	if down && !status.LacksState(readiness.Problems) {
 		c.addAdvice(s)
 	}
 	add(s, factData, c.dataOfFailover(&readiness.Totals, true)...)

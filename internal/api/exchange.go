@@ -104,6 +104,8 @@ type countingWriter struct {
 	code int
 	// reserve, if set, is called with the size of a JSON response. Its error replaces that response.
 	reserve func(bytes int) error
+	// replace, if set, is called with the status of a JSON response. Its error replaces that response.
+	replace func(code int) error
 	// onlyRoute, if set, returns the name of the route, or "" unless the deployment is known to have only one.
 	onlyRoute func() string
 }

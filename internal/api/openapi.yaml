@@ -26,7 +26,8 @@ info:
     A standby controller forwards requests under `/api/v1` to the leader, unless the operation has `x-forwarded: false`. It never redirects.
     If no leader responds, the status, the routes, the
     topics, the partitions, the excluded topics, the events and the history show what the responding process sees, and `partial` is true. Other
-    requests then return 503 `no_leader`.
+    requests then return 503 `no_leader`. While ZooKeeper is unreachable, a request that needs it returns 503 `state_unavailable` within seconds.
+    Its change may have been made.
 
     The paths under `/api/v1/worker` are for the leader, and are never forwarded. Every process that runs a worker serves them.
 

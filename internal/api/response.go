@@ -112,6 +112,14 @@ func respond(w http.ResponseWriter, code int, body any) {
 
 func writeJSON(w http.ResponseWriter, code int, text []byte) {
 	text = withoutNeedlessRoute(w, text)
+	if counting, ok := w.(*countingWriter); ok && counting.replace != nil {
+		replace := counting.replace
+		counting.replace = nil
+		if err := replace(code); err != nil {
+			writeFailure(w, err)
+			return
+		}
+	}
 	if counting, ok := w.(*countingWriter); ok && counting.reserve != nil {
 		reserve := counting.reserve
 		counting.reserve = nil

@@ -48,6 +48,8 @@ type RouteDeps struct {
 	Cutovers Cutovers
 	Gaps     Gaps
 	Gateways Gateways
+	// Outage, if set, returns an error while ZooKeeper is unreachable. It does no I/O.
+	Outage func() error
 	// OnLeaderVerdict, if set, gets each complete verdict that this process reads from the leader. The verdict is not
 	// older than the time.
 	OnLeaderVerdict func(status.Route, time.Time)

@@ -77,7 +77,12 @@ func (v *routeView) partial() bool { return !v.forwarder.leads() || v.identity.R
 
 // noLeaderError returns the error for a request that needs a leader while there is none.
 func (v *routeView) noLeaderError() error {
-	return retrySoon("no_leader", v.mirror.Status().Route.Reason+"; "+errNoLeader.Error())
+	verdict := &v.mirror.Status().Route
+	reason := verdict.Reason
+	if cause, found := status.Find(verdict.Conditions, status.StateUnavailable); found { // Reason may be a lost source
+		reason = cause.String()
+	}
+	return retrySoon("no_leader", reason+"; "+errNoLeader.Error())
 }
 
 // partitionsOf returns the partitions of a topic. If there are none, the error gives the reason.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -307,8 +308,10 @@ func (s *Server) reachesOperation(ex *exchange) bool {
 func (s *Server) lookUpAndDispatch(ex *exchange) {
 	selected, opposite, err := s.selector.resolve(ex.request, ex.op)
 	switch {
-	case err != nil:
+	case errors.Is(err, route.ErrNotFound), errors.Is(err, route.ErrInvalid):
 		writeFailure(ex.response, err)
+	case err != nil: // the list of routes is in ZooKeeper too
+		writeFailure(ex.response, cmp.Or(s.outage(nil), err))
 	case opposite != nil, ruleForSingle(ex.request, ex.op):
 		directionPair{ex: ex, first: selected, second: opposite}.applyRule()
 	default:
@@ -363,6 +366,11 @@ func (s *Server) dispatch(ex *exchange) {
 			writeFailure(ex.response, err)
 			return
 		}
+	}
+
+	if mayWaitForState(ex) {
+		stop := s.failDuringOutage(ex)
+		defer stop()
 	}
 
 	switch {

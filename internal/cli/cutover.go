@@ -41,6 +41,9 @@ const (
 	exportPoll = 2 * time.Second
 	// leaderChangeTimeout is how long a cutover command retries while no leader responds.
 	leaderChangeTimeout = 2 * time.Minute
+	// zooKeeperRestartTimeout replaces leaderChangeTimeout before the start of a plan, while ZooKeeper is unreachable. The
+	// server reports that only after some seconds, and a longer outage needs the operator.
+	zooKeeperRestartTimeout = 6 * time.Second
 	// deadlineGracePeriod is how long a command follows a plan after its deadline. A step that makes changes never times out.
 	deadlineGracePeriod = 10 * time.Second
 )
@@ -178,7 +181,7 @@ func concernsRecords(risk status.Risk) bool {
 
 func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
 	c.complete = mirror.Complete
-	list, err := retryUnavailable(ctx, c.stderr, func() (api.RouteList, error) { return selectedRoutes(ctx, mirror) })
+	list, err := retryUnavailable(ctx, c, func() (api.RouteList, error) { return selectedRoutes(ctx, mirror) })
 	if err != nil {
 		return err
 	}
@@ -244,7 +247,7 @@ func (c *cutoverCommand) pinDestination(ctx context.Context, mirror *client.Clie
 	request := c.request
 	request.DryRun = true
 	request.ResolveOnly = true
-	plan, err := retryUnavailable(ctx, c.stderr, func() (cutover.Plan, error) { return mirror.StartCutover(ctx, request) })
+	plan, err := retryUnavailable(ctx, c, func() (cutover.Plan, error) { return mirror.StartCutover(ctx, request) })
 	if err != nil {
 		return err
 	}
@@ -776,24 +779,39 @@ func (c *cutoverCommand) showFindings(plan *cutover.Plan) {
 func (c *cutoverCommand) start(ctx context.Context, mirror *client.Client, dryRun bool) (cutover.Plan, error) {
 	request := c.request
 	request.DryRun = dryRun
-	plan, err := retryUnavailable(ctx, c.stderr, func() (cutover.Plan, error) { return mirror.StartCutover(ctx, request) })
+	plan, err := retryUnavailable(ctx, c, func() (cutover.Plan, error) { return mirror.StartCutover(ctx, request) })
 	if err == nil {
 		c.clusters = summary.Context{Source: plan.Source, Target: plan.Target}
 	}
 	return plan, err
 }
 
-// retryUnavailable repeats a request during a leader change. The reason for the wait is printed, because no leader is elected
-// while the state is unavailable.
-func retryUnavailable[T any](ctx context.Context, stderr io.Writer, send func() (T, error)) (T, error) {
-	progress := newWaitLine(stderr, time.Now())
-	for deadline := time.Now().Add(leaderChangeTimeout); ; {
+// retryUnavailable repeats a request during a leader change or a restart of ZooKeeper, but not beyond --timeout. It prints
+// the reason for the wait.
+func retryUnavailable[T any](ctx context.Context, c *cutoverCommand, send func() (T, error)) (T, error) {
+	progress := newWaitLine(c.stderr, time.Now())
+	deadline := time.Now().Add(min(c.timeout, leaderChangeTimeout))
+	var outageBegan time.Time
+	for {
 		response, err := send()
-		if !hasStatus(err, http.StatusServiceUnavailable) || time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause) {
+		now := time.Now()
+		if !lacksZooKeeper(err) {
+			outageBegan = now
+		}
+		outageBegan = cmp.Or(outageBegan, now)
+
+		exhausted := now.After(deadline) || now.Sub(outageBegan) >= zooKeeperRestartTimeout
+		if !hasStatus(err, http.StatusServiceUnavailable) || exhausted || !backoff.Sleep(ctx, retryPause) {
 			return response, err
 		}
 		progress.report("retrying: "+err.Error(), time.Now())
 	}
+}
+
+// lacksZooKeeper reports whether a request has failed because ZooKeeper is unreachable.
+func lacksZooKeeper(err error) bool {
+	rejected, ok := errors.AsType[*client.Error](err)
+	return ok && rejected.Status == http.StatusServiceUnavailable && rejected.Code == api.CodeStateUnavailable
 }
 
 // follow prints the progress of a plan until it has finished or is overdue, and returns its report.
@@ -822,7 +840,7 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 		// A process that is killed can break the connection at any point, so every error without a response is retried.
 		rejected, ok := errors.AsType[*client.Error](err)
 		permanent := ok && rejected.Status < http.StatusInternalServerError && !client.Retriable(err)
-		if permanent || time.Since(responded) > leaderChangeTimeout {
+		if permanent || overdue && lacksZooKeeper(err) || time.Since(responded) > leaderChangeTimeout {
 			return plan, fmt.Errorf("failed to read the progress of %s %s, which may still be running; see `causeway cutovers list`: %w", started.Kind, started.ID, err)
 		}
 		if ctx.Err() == nil {

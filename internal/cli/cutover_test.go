@@ -574,3 +574,12 @@ func TestRefusalWithJSONOutputPrintsOnlyToStderr(t *testing.T) {
 		require.Contains(t, stderr, string(blocker))
 	}
 }
+
+func TestRetriesOfACutoverEndAtItsTimeout(t *testing.T) {
+	t.Parallel()
+	server := &fakeCutovers{noLeader: 5, result: planstate.Done}
+	code, _, stderr := command(t.Context(), "failover", "--to", "b", "--yes", "--timeout", "1ms", "--api", server.serve(t))
+	require.Equal(t, 1, code, stderr)
+	require.Contains(t, stderr, "no_leader")
+	require.Empty(t, server.started)
+}

@@ -45,7 +45,8 @@ type waitCommand struct {
 	lag      int64
 	timeout  time.Duration
 	deadline time.Time
-	responds atomic.Bool // the latest request for the routes has succeeded
+	responds atomic.Bool           // the latest request for the routes has succeeded
+	outage   atomic.Pointer[error] // the error of the latest attempt, if ZooKeeper was unreachable
 }
 
 // caughtUp is the result for one route. With several topics, Topic is a comma-separated list and LagRecords is the
@@ -86,7 +87,9 @@ func (w *waitCommand) validate() error {
 
 // cause says what the command is waiting for.
 func (w *waitCommand) cause() string {
-	switch {
+	switch outage := w.outage.Load(); {
+	case outage != nil:
+		return "retrying: " + (*outage).Error()
 	case !w.responds.Load():
 		return "waiting for the mirror to respond"
 	case len(w.patterns.texts) > 0:
@@ -125,6 +128,11 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 
 // retries reports whether a request that has failed is sent again. If so, it pauses first.
 func (w *waitCommand) retries(ctx context.Context, err error) bool {
+	var outage *error
+	if lacksZooKeeper(err) {
+		outage = &err
+	}
+	w.outage.Store(outage)
 	return client.Retriable(err) && time.Until(w.deadline) > retryPause && backoff.Sleep(ctx, retryPause)
 }
 

@@ -158,11 +158,14 @@ func (r *Route) Group() string {
 
 // OffsetsZooKeeper returns the connection string of the ZooKeeper ensemble that stores checkpoints. It is empty
 // with Compat.NoCheckpoints.
-func (r *Route) OffsetsZooKeeper() string {
+func (r *Route) OffsetsZooKeeper() string { return r.offsetsZooKeeperOf(r.Source.Name) }
+
+// offsetsZooKeeperOf is OffsetsZooKeeper for the direction that reads from the named cluster.
+func (r *Route) offsetsZooKeeperOf(source string) string {
 	if r.Compat.NoCheckpoints {
 		return ""
 	}
-	return cmp.Or(r.Offsets.BySource[r.Source.Name], r.Offsets.ZooKeeper, r.Coordination.ZooKeeper)
+	return cmp.Or(r.Offsets.BySource[source], r.Offsets.ZooKeeper, r.Coordination.ZooKeeper)
 }
 
 // SpillDir returns worker.spill.dir, or by default a subdirectory of the state directory. It returns "" if there is
@@ -176,13 +179,6 @@ func (r *Route) SpillDir() string {
 
 // StateCluster returns the cluster that holds the state of the route with the Kafka backend.
 func (r *Route) StateCluster() cluster.Config { return r.stateCluster }
-
-// StateOnSource reports whether the bootstrap servers show that the state of the route is lost together with
-// its source.
-func (r *Route) StateOnSource() bool {
-	state := r.StateCluster()
-	return r.Coordination.OnKafka() && SameCluster(state, r.Source) && !SameCluster(state, r.Target)
-}
 
 // separateState gives a named route its own directories, Helix cluster and offsets group. These names are part of the
 // stored format.

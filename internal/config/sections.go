@@ -309,6 +309,9 @@ type Coordination struct {
 	Kafka KafkaBackend `yaml:"kafka"`
 	// The connection string, HOST:PORT,... with an optional /chroot; required with the zookeeper backend.
 	ZooKeeper string `yaml:"zookeeper"`
+	// The name of the cluster at whose site [ZooKeeper runs](../guides/zookeeper.md#where-zookeeper-must-run), or independent.
+	// Without it, a route on ZooKeeper is at best `ready with limits`.
+	ZooKeeperSite string `yaml:"zookeeper_site,omitempty"`
 	// The name of the Helix cluster; each deployment needs its own; a named route uses CLUSTER-NAME.
 	Cluster string `yaml:"cluster" default:"causeway"`
 	// The time after which a silent worker or leader is considered lost; defaults to 10s with the kafka backend.

@@ -113,6 +113,7 @@ func (f *File) ValidateCoordination() error {
 		errs = append(errs, InvalidValue("coordination.backend", c.Backend, "is only for `causeway run`"))
 	case BackendZooKeeper, "":
 		errs = slices.Insert(errs, 0, validateZooKeeper("coordination.zookeeper", c.ZooKeeper))
+		errs = append(errs, c.ValidateZooKeeperSite(sortedKeys(f.NamedClusters())))
 	default:
 		errs = append(errs, OneOf("coordination.backend", c.Backend, BackendKafka, BackendZooKeeper))
 	}
@@ -187,6 +188,7 @@ func (f *File) ValidateBackend() error {
 	defaults := Default()
 	rejectIf(section.ZooKeeper != "", "coordination.zookeeper", section.ZooKeeper,
 		unsupported+"; remove it, or run causeway-worker and causeway-controller on ZooKeeper")
+	rejectIf(section.ZooKeeperSite != "", ZooKeeperSiteKey, section.ZooKeeperSite, unsupported+"; remove it")
 	rejectIf(section.Auth != ZooKeeperAuth{} || section.TLS.On(), "coordination.auth, coordination.tls", "",
 		unsupported+", because they are for ZooKeeper")
 	rejectIf(section.Cluster != defaults.Coordination.Cluster, "coordination.cluster", section.Cluster,

@@ -81,6 +81,9 @@
   records: true
   explains: [source_broker_unreachable, source_partition_offline, source_below_min_isr, source_failing, discovery_failed,
     nothing_mirrored, group_sync_failed, sync_failed]
+  cases:
+    outage: >-
+      Restore {source} or the connection to it. No cutover can run while the stored state is unavailable.
   in:
     rebuild:
       remedy: >-
@@ -98,8 +101,9 @@
   grace: true
   summary: cannot read or write the stored state
   remedy: >-
-    Repair the cluster that holds the state topic, the state directory or ZooKeeper, as the message says. Checkpoints
-    cannot be stored and partitions cannot move until then.
+    Repair the state topic's cluster, the state directory or ZooKeeper, as the message says. No cutover can run until then. If
+    ZooKeeper is lost with the active cluster, stop all controllers and workers, and start the clients on the standby: see
+    docs/guides/zookeeper-lost.md.
   state: degraded
   records: true
   explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, inventory_unknown,
@@ -923,11 +927,32 @@
 - code: state_on_source
   condition: failover_blocked
   severity: info
-  summary: the state topic is on {source}, so a failover is impossible if {source} is lost
+  summary: the route's state is at the site of {source}, so a failover is impossible if that site is lost
   remedy: >-
-    Remove `coordination.kafka.cluster` from a copy of the file, or name a third cluster there. Stop all processes, run
-    `causeway state migrate --from FILE --to FILE`, and start them with the copy. If that is impossible, add
-    `failover_blocked` to `route.readiness.ignore`.
+    Keep the state at a third site: move ZooKeeper and set `coordination.zookeeper_site`, or move the state with
+    `causeway state migrate --from FILE --to FILE`. To accept the risk, add `failover_blocked` to `route.readiness.ignore`.
+  ignorable: true
+- code: state_on_target
+  condition: failover_blocked
+  severity: info
+  summary: the route will be not ready, because its state is at the site of {target}, and no failover is possible if that site is lost
+  remedy: >-
+    Continue if the clients stay there only briefly. Otherwise keep the state at a third site.
+- code: zookeeper_site_unknown
+  condition: failover_blocked
+  severity: info
+  summary: a failover needs ZooKeeper, whose site is not declared
+  remedy: >-
+    Set `coordination.zookeeper_site` (the option `-zookeeperSite`) to the name of the cluster at whose site the ensemble
+    runs, or to `independent` if it survives the loss of either site. Then restart the controllers.
+  ignorable: true
+- code: checkpoint_site_unknown
+  condition: failover_blocked
+  severity: info
+  summary: a failover needs the checkpoints, which are in another ZooKeeper than `coordination.zookeeper_site` describes
+  remedy: >-
+    Move them to `coordination.zookeeper` with `causeway state migrate --from FILE --to FILE`. If their ensemble survives the
+    loss of either site, you can add `failover_blocked` to `route.readiness.ignore` instead.
   ignorable: true
 - code: clusters_not_compared
   condition: status_unknown

@@ -207,9 +207,16 @@ const (
 	SyncFailed          Code = "sync_failed"
 	MemoryExhausted     Code = "memory_exhausted"
 	CertificateExpiring Code = "certificate_expiring"
-	StateOnSource       Code = "state_on_source"
 	FailoverBlocked     Code = "failover_blocked"
 	CutoverInProgress   Code = "cutover_in_progress"
+)
+
+// The location of the state. StateOnTarget is a warning of cutovers.
+const (
+	StateOnSource         Code = "state_on_source"
+	StateOnTarget         Code = "state_on_target"
+	ZooKeeperSiteUnknown  Code = "zookeeper_site_unknown"
+	CheckpointSiteUnknown Code = "checkpoint_site_unknown"
 )
 
 // Schema sync. The last three codes are warnings of cutovers.

@@ -21,7 +21,8 @@
     - name: state_unavailable
       summary: The mirror cannot read or write its stored state.
       action: >-
-        Repair the state topic's cluster, the state directory or ZooKeeper. If the state is lost, run `causeway restore FILE`.
+        Repair the state topic's cluster, the state directory or ZooKeeper. If the state is lost, run `causeway restore FILE`. If
+        ZooKeeper is lost with the active cluster, [recover without it](../guides/zookeeper-lost.md).
     - name: process_missing
       summary: The route has no leader, or partitions have no responsive worker.
       action: Start the missing process, or read its log. `causeway workers list` shows the workers.
@@ -73,7 +74,7 @@
   conditions:
     - name: failover_blocked
       summary: A failover would be refused, or would wait, if the source were lost now.
-      action: "`causeway failover --to TARGET --dry-run` lists the blockers."
+      action: "`causeway failover --to TARGET --dry-run` lists the blockers. On ZooKeeper, check [its site](../guides/zookeeper.md#where-zookeeper-must-run)."
     - name: known_gaps
       of_topics: true
       summary: One cluster has, or had, records that the other lacks.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 )
 
 // Comparison is the result of the rules of a failover (package check) for the leader's latest observation of the
@@ -82,4 +84,18 @@ func (c *Comparison) blockers(ofProcess, limits []Condition, now time.Time) []Co
 // can run then either.
 func (c *Condition) PreventsComparison() bool {
 	return c.Scope == ScopeRoute && len(c.Workers) == 0 && slices.Contains(c.Code.Entry().Explains, ClustersNotCompared)
+}
+
+// LacksState reports whether grouped conditions show that no cutover can run, because the leader or the responding process
+// cannot use the route's state.
+func LacksState(conditions []Condition) bool { return Has(ofWholeRoute(conditions), StateUnavailable) }
+
+// withdrawFailoverAdvice replaces the remedy for a lost or degraded source while the failover that it names cannot run.
+func withdrawFailoverAdvice(grouped []Condition, commands cmdline.Scope) {
+	for i := range grouped {
+		c := &grouped[i]
+		if (c.Code == SourceUnreachable || c.Code.DegradesSource()) && LacksState(grouped) {
+			c.Remedy = Text{Remedy: SourceUnreachable.Entry().Cases[CaseOutage]}.For(commands.Source, commands.Target).Remedy
+		}
+	}
 }

@@ -138,6 +138,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	commands := cmdline.Scope{Route: facts.RouteName, Source: facts.SourceName, Target: facts.TargetName}
 	causes := withoutConsequences(all, possibleCauses(all))
 	r.Conditions = Group(causes, commands, now)
+	withdrawFailoverAdvice(r.Conditions, commands)
 	facts.clearUnassessed(r.Conditions, causes, assessed)
 	r.Totals = Sum(result.Partitions)
 	r.Topics = result.Partitions.topicCount()

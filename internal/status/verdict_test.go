@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -522,5 +524,20 @@ func TestASourceBelowMinISRExplainsAStalledTransaction(t *testing.T) {
 	f.Reports["a"].Partitions[0].Add(TransactionStalled, "")
 	if r := Evaluate(f, now).Route; len(r.Conditions) != 1 || r.Conditions[0].Code != SourceBelowMinISR || r.CaughtUp {
 		t.Fatalf("%+v", r)
+	}
+}
+
+func TestNoFailoverIsAdvisedWithoutTheState(t *testing.T) {
+	t.Parallel()
+	f := goodFacts()
+	f.Source.Conditions = []Condition{SourceUnreachable.OfRoute("")}
+	require.Contains(t, Evaluate(f, now).Route.Remedy, "causeway failover")
+
+	f.Process.Conditions = []Condition{StateUnavailable.OfRoute("")}
+	verdict := Evaluate(f, now).Route
+	require.False(t, verdict.FailoverPossible)
+	require.NotEmpty(t, verdict.Remedy)
+	for _, c := range verdict.Conditions {
+		require.NotContains(t, c.Remedy, "causeway failover", c.Code)
 	}
 }

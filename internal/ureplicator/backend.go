@@ -2,6 +2,7 @@ package ureplicator
 
 import (
 	"context"
+	"errors"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -57,6 +58,11 @@ func (b *backend) OpenRoute(
 	}
 	if r.Store != nil { // a nil pointer in an interface would not compare equal to nil
 		opened.Store = r.Store
+	}
+	if r.Coordinator != nil {
+		if opened.Health, err = b.Health(ctx, r); err != nil {
+			return nil, errors.Join(err, r.Close())
+		}
 	}
 	return opened, nil
 }

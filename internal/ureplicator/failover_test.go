@@ -197,6 +197,31 @@ server: {listen: "127.0.0.1:%d"}
 	p.await("/topics", http.StatusOK, "No topic is added")
 }
 
+// The session outlasts the test, so the leader keeps its term, and its requests to ZooKeeper never end by themselves.
+func TestARequestEndsSoonWhileZooKeeperHangs(t *testing.T) {
+	t.Parallel()
+	proxy := kafkatest.SharedZooKeeper(t).Proxy()
+	source := kfaketest.NewCluster(t, kfake.ClusterID("source"), kfake.SeedTopics(1, "orders"))
+	target := kfaketest.NewCluster(t, kfake.ClusterID("target"))
+	p := launchWithFile(t, "c1", func(port int) string {
+		return fmt.Sprintf(`
+route: {source: {name: a, bootstrap: [%q]}, target: {name: b, bootstrap: [%q]}, topics: {include: [orders]}}
+coordination: {zookeeper: %s/%s, cluster: mirrors, session_timeout: 10m}
+server: {listen: "127.0.0.1:%d"}
+`, source.ListenAddrs()[0], target.ListenAddrs()[0], proxy.Addr(), kafkatest.Name(t, "root"), port)
+	})
+	p.await("/api/v1/status", http.StatusOK, `"code":"zookeeper_site_unknown"`)
+
+	proxy.Blackhole()
+	got := p.Send(http.MethodPost, "/api/v1/topics/orders/pause", "")
+	require.Equal(t, http.StatusServiceUnavailable, got.Status, got.Body)
+	require.Contains(t, got.Body, `"code":"state_unavailable"`)
+	require.Contains(t, got.Body, "ZooKeeper "+proxy.Addr())
+	p.await("/api/v1/status", http.StatusOK, `"failover_possible":false`)
+	proxy.Refuse() // ends the requests that hang
+	require.NoError(t, proxy.Heal())
+}
+
 func TestZooKeeperThatIsDownIsWaitedFor(t *testing.T) {
 	t.Parallel()
 	proxy := kafkatest.SharedZooKeeper(t).Proxy()

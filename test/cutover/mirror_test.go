@@ -83,7 +83,7 @@ func newWorld(t *testing.T, on platform) *world {
 func newZooKeeperWorld(t *testing.T) *world {
 	t.Helper()
 	w := newWorld(t, newOperatingSystem(t))
-	w.extra = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s, session_timeout: 6s}\noffsets: {group: %[2]s}",
+	w.extra = fmt.Sprintf("coordination: {zookeeper: %q, zookeeper_site: independent, cluster: %s, session_timeout: 6s}\noffsets: {group: %[2]s}",
 		kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
 	return w
 }

@@ -218,7 +218,7 @@ func TestJavaGroupProcessesEveryRecordOnceOverARoundTripWithZooKeeper(t *testing
 	testkit.LongOnly(t) // the cutover tests on in-memory clusters make this trip too
 	t.Parallel()
 	tr := newTrip(t, kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4))
-	cluster := fmt.Sprintf("coordination: {zookeeper: %q, cluster: %[2]s}\noffsets: {group: %[2]s}", kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
+	cluster := fmt.Sprintf("coordination: {zookeeper: %q, zookeeper_site: independent, cluster: %[2]s}\noffsets: {group: %[2]s}", kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
 	tr.startMember(t, cluster, "causeway-controller")
 	tr.startMember(t, cluster, "causeway-worker")
 	tr.roundTrip(t)

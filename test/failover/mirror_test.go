@@ -45,7 +45,7 @@ func newMirror(t *testing.T, name string, clustered bool, r routeSpec) *mirror {
 		m.worker = harness.NewProcess(t, name, "causeway", "run", "--state", "state")
 		return m
 	}
-	m.cluster = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %[2]s, session_timeout: 4s}\noffsets: {group: %[2]s}\n",
+	m.cluster = fmt.Sprintf("coordination: {zookeeper: %q, zookeeper_site: independent, cluster: %[2]s, session_timeout: 4s}\noffsets: {group: %[2]s}\n",
 		kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, name))
 	m.worker = harness.NewProcess(t, name+"-worker", "causeway-worker")
 	m.controller = harness.NewProcess(t, name+"-controller", "causeway-controller")

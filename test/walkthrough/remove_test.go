@@ -94,7 +94,7 @@ func TestRemoveAMirrorOnZooKeeper(t *testing.T) {
   target: {name: dca1, bootstrap: ["kafka-b:9092"]}
   topics: {include: [orders]}
   sync: {groups: {include: [billing]}}
-coordination: {zookeeper: %q, cluster: dr-mirror}
+coordination: {zookeeper: %q, zookeeper_site: independent, cluster: dr-mirror}
 offsets: {group: dr-mirror}
 server: {listen: "127.0.0.1:8080"}
 `, kafkatest.SharedZooKeeper(t).Addr()))

@@ -8,6 +8,7 @@ config:
     topics: {include: ["orders"]}
   coordination:
     zookeeper: "zk-0.zk:2281,zk-1.zk:2281/mirrors"
+    zookeeper_site: independent
     auth: {username: causeway, password_file: /etc/causeway/zookeeper/password}
     tls:
       ca_file: /etc/causeway/zookeeper/ca.crt

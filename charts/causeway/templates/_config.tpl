@@ -79,6 +79,13 @@
 {{- fail (printf "config.routes[%d].topics.include: must list the topics to mirror" $i) -}}
 {{- end -}}
 {{- end -}}
+{{- with ($config.coordination).zookeeper_site -}}
+{{- if not $zookeeper -}}
+{{- fail (printf "config.coordination.zookeeper_site %q: needs config.coordination.zookeeper; remove it" .) -}}
+{{- else if and $clusters (not (has . (append $clusters "independent"))) -}}
+{{- fail (printf "config.coordination.zookeeper_site %q: %s, or independent" . $known) -}}
+{{- end -}}
+{{- end -}}
 {{- $state := (($config.coordination).kafka).cluster | default "" -}}
 {{- if and $state $clusters (not $config.route) (ne .Values.mode "standalone") (not $zookeeper) (not (has $state $clusters)) -}}
 {{- fail (printf "config.coordination.kafka.cluster %q: %s" $state $known) -}}

@@ -293,7 +293,7 @@ func (c *Controller) newMonitor() *monitor.Collector {
 		CopyOnlyByDefault: func() bool { return c.file.CopyingWithoutRules(c.reloaded.topics.Load().Shared).CopyOnly() != "" },
 		Ignored:           c.reloaded.ignoredItems,
 		CatalogProblem:    func() error { return c.deps.Routes.CatalogProblem(c.file.Target.Name) },
-		StateOnSource:     c.file.StateOnSource(),
+		StateLimits:       c.file.StateLimits(),
 		Source:            c.deps.Source,
 		Target:            c.deps.Target,
 		Store:             c.deps.Store,
@@ -357,6 +357,10 @@ func (c *Controller) API() api.RouteDeps {
 		Translator:      c.translator,
 		DescribeWorker:  c.workers.Describe,
 		MeasuredLag:     c.measuredLag,
+	}
+
+	if c.file.Coordination.OnZooKeeper() && c.deps.Backend != nil { // the other stores fail a request themselves
+		deps.Outage = c.deps.Backend.Problem
 	}
 
 	// A nil pointer in an interface would not compare equal to nil.

@@ -221,6 +221,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 	cfg.AddsPartitions = c.file.Topics.AddsPartitions()
 	cfg.TopicConfigs = c.file.ConfigPolicy(c.reloaded.topicConfigs)
 	cfg.SyncsConfigs = c.file.Sync.Configs.Enabled
+	cfg.StateOnTarget = c.file.StateLostWith(&c.file.Target, &c.file.Source)
 
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
 		return mappingOf(c.deps.Handler, topic).Records

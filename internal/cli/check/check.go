@@ -42,6 +42,7 @@ type checker struct {
 	inFile          func(name string) bool
 	onlyRoute       bool
 	limits          []status.Condition // of the readiness
+	hasStandby      bool               // a selected topic is not copy-only
 	// moved is like Running.Moved, but is also set if only the lineage records show a move.
 	moved bool
 	// selectedTopics maps the selected source topics to their target topics. It is nil if the source's topics were not

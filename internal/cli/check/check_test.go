@@ -264,7 +264,7 @@ func TestCheckReportsUnreachableAddresses(t *testing.T) {
 route:
   source: {name: a, bootstrap: ["127.0.0.1:1", %q]}
   target: {name: b, bootstrap: ["127.0.0.1:2"]}
-coordination: {zookeeper: "%s,127.0.0.1:1/mirrors"}
+coordination: {zookeeper: "%s,127.0.0.1:1/mirrors", zookeeper_site: independent}
 offsets: {zookeeper: "127.0.0.1:1"}
 server: {read_only: true}
 `, l.source.ListenAddrs()[0], zookeeper.Addr()))
@@ -283,7 +283,7 @@ func TestCheckAcceptsClusterConfigWithoutTopics(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
 	zookeeper := fakeZooKeeper(t, "Mode: follower\n")
-	file := l.file(t, "", "", fmt.Sprintf("coordination: {zookeeper: %q}\nserver: {read_only: true}\n", zookeeper.Addr()))
+	file := l.file(t, "", "", fmt.Sprintf("coordination: {zookeeper: %q, zookeeper_site: independent}\nserver: {read_only: true}\n", zookeeper.Addr()))
 	r := l.check(t, file)
 	require.Zero(t, r.Count(Error), r.Findings)
 	requireFinding(t, r, Warning, "route.topics.include (--topics)", "")

@@ -36,7 +36,8 @@ type Running struct {
 // compareClusters runs the rules that need no stored state, for the topics that will have a standby.
 func (p *checker) compareClusters(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(pair *topicPair) bool { return p.copyOnly(pair) != "" })
-	if len(pairs) == 0 || p.moved {
+	p.hasStandby = len(pairs) > 0
+	if !p.hasStandby || p.moved {
 		return
 	}
 	observed := &observe.Observation{
@@ -101,8 +102,9 @@ func (p *checker) groupConditions(conditions []status.Condition) []status.Condit
 // reportReadiness lists what limits the readiness, and what was not compared. These findings are never errors, because
 // the mirror copies all records despite them.
 func (p *checker) reportReadiness() {
-	if p.file.StateOnSource() {
-		p.limits = append(p.limits, status.StateOnSource.OfRoute(""))
+	mayHaveStandby := p.hasStandby || p.file.CopyingWithoutRules(p.file.Topics.Shared).CopyOnly() == ""
+	if mayHaveStandby && !p.moved {
+		p.limits = append(p.limits, p.file.StateLimits()...)
 	}
 	limits := p.groupConditions(p.limits)
 

@@ -21,7 +21,7 @@ func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) e
 	cfg := p.file.StateCluster()
 	side := target
 	switch {
-	case p.file.StateOnSource():
+	case p.file.StateLostWith(&p.file.Source, &p.file.Target) != "":
 		side = source
 	case !config.SameCluster(cfg, target.Config):
 		var err error

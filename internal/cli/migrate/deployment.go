@@ -65,6 +65,9 @@ func connect(ctx context.Context, file *config.File, target string, log hclog.Lo
 		if err != nil {
 			return nil, err
 		}
+		if err = zk.Reach(ctx); err != nil {
+			return nil, errors.Join(err, zk.Close())
+		}
 		opened.zk = zk
 		opened.catalog = zk.Catalog
 		opened.close = zk.Close

@@ -226,6 +226,10 @@ func (d *deployment) readZooKeeper(ctx context.Context) error {
 		return err
 	}
 	defer zk.Close()
+	if err = zk.Reach(ctx); err != nil {
+		return err
+	}
+
 	var catalog coordination.StoredRoutes
 	if zk.Catalog != nil {
 		if catalog, err = coordination.ReadRoutes(ctx, zk.Catalog); err != nil {

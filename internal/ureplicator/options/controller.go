@@ -270,6 +270,7 @@ func convertRouteController(v *values, file *config.File) error {
 	}
 	file.Compat = config.Compat{NoCatalog: true, MappingUnknown: true, ClustersOnly: true}
 	file.Coordination.ZooKeeper = v.address("zookeeper")
+	file.Coordination.ZooKeeperSite = v.text("zookeeperSite")
 	file.Coordination.Cluster = v.text("helixClusterName")
 	file.Route.Topics.Shared = v.boolean(sharedTopics)
 	readCheckpoints(v, file)

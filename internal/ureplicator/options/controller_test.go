@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/app/controlplane"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
@@ -141,4 +142,28 @@ func TestControllerOptionsCanSecureZooKeeper(t *testing.T) {
 	require.Equal(t, zkconn.NewDigest("helix", "a"), trees.Offsets.Security.Digest)
 	require.Equal(t, zkconn.NewDigest("source", "b"), s.File.Route.Source.Lookup.(zkconn.BrokerLookup).Security.Digest)
 	require.Nil(t, s.File.Route.Target.Lookup.(zkconn.BrokerLookup).Security.Digest, "another ensemble does not inherit the credentials")
+}
+
+func TestTheSiteOfZooKeeperIsAnOption(t *testing.T) {
+	limit := func(more ...string) []status.Condition {
+		clusters := []string{"-srcKafkaZkPath", "zk-a/sjc1", "-destKafkaZkPath", "zk-b/dca1", "-groupId", "g"}
+		s, err := Controller().Parse(minimalArgs(append(clusters, more...)...))
+		require.NoError(t, err)
+		return s.File.SectionRoute().StateLimits()
+	}
+	require.Empty(t, limit("-zookeeperSite", "dca1", "-consumerCommitZkPath", "zk:2181/offsets"))
+	require.True(t, status.Has(limit("-zookeeperSite", "sjc1", "-consumerCommitZkPath", "zk:2181"), status.StateOnSource))
+	require.True(t, status.Has(limit("-zookeeperSite", "dca1"), status.StateOnSource), "the source has the checkpoints")
+
+	_, err := Controller().Parse(minimalArgs("-zookeeperSite", "moon"))
+	require.ErrorContains(t, err, "moon")
+
+	manager := []string{
+		"-config", newFiles(t).write("clusters.properties", "kafka.cluster.zkStr.a=zk-a\n"), "-zookeeper", "zk", "-managerPort", "9000",
+		"-deployment", "prod", "-srcClusters", "a", "-destClusters", "b", "-zookeeperSite",
+	}
+	_, err = Manager().Parse(append(manager, "b"))
+	require.NoError(t, err)
+	_, err = Manager().Parse(append(manager, "moon"))
+	require.ErrorContains(t, err, "a, b, independent")
 }

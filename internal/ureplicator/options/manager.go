@@ -59,6 +59,11 @@ func commonOptions(role string) []option {
 			key:   role + ".zk.security.config",
 			usage: "YAML file with the credentials and TLS settings for ZooKeeper",
 		},
+		{
+			name:  "zookeeperSite",
+			key:   role + ".zk.site",
+			usage: "name of the cluster at whose site -zookeeper runs, or independent; sets " + config.ZooKeeperSiteKey,
+		},
 		{name: "instanceId", key: role + ".instance.id", usage: "name of this " + role + "; default: the host name"},
 		{
 			name:  "hostname",
@@ -134,7 +139,12 @@ func convertManager(
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	return federation.NewManager(cfg), file.ValidateCoordination()
+
+	// The file gets its clusters only when the manager starts, so ValidateCoordination cannot check the site.
+	coordinationErr := file.ValidateCoordination()
+	file.Coordination.ZooKeeperSite = given.text("zookeeperSite")
+	siteErr := file.Coordination.ValidateZooKeeperSite(slices.Concat(cfg.API.Sources, cfg.API.Targets))
+	return federation.NewManager(cfg), errors.Join(coordinationErr, siteErr)
 }
 
 // warnNotFederated adds one warning for all options of the controller that are set, but that do not apply to a

@@ -46,10 +46,12 @@ type Deployment struct {
 	Catalog coordination.Catalog
 
 	main    helix.Cluster
+	tree    zkconn.Tree // of main
 	process Process
 	log     hclog.Logger
 	// idle takes part in the election if the deployment has no default route, whose controller would do that.
 	idle    coordination.Coordinator
+	probes  probes
 	closers []func()
 }
 
@@ -59,7 +61,7 @@ func NewDeployment(file *config.File, p Process, log hclog.Logger) (*Deployment,
 	if err != nil {
 		return nil, err
 	}
-	deployment := &Deployment{main: helix.Cluster(file.Coordination.Cluster), process: p, log: log}
+	deployment := &Deployment{main: helix.Cluster(file.Coordination.Cluster), tree: trees.Coordination, process: p, log: log}
 	cfg := helixConfig(&file.Coordination, trees)
 	if p.Controller {
 		deployment.Election = NewElection()
@@ -122,6 +124,7 @@ func (d *Deployment) Close() error {
 	for _, closeSession := range d.closers {
 		closeSession()
 	}
+	d.probes.close()
 	return nil
 }
 

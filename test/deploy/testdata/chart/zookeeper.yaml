@@ -28,6 +28,7 @@ metadata:
           cert_file: /etc/causeway/zookeeper/tls.crt
           key_file: /etc/causeway/zookeeper/tls.key
         zookeeper: zk-0.zk:2281,zk-1.zk:2281/mirrors
+        zookeeper_site: independent
       log:
         format: json
       route:
@@ -188,6 +189,7 @@ spec:
               cert_file: /etc/causeway/zookeeper/tls.crt
               key_file: /etc/causeway/zookeeper/tls.key
             zookeeper: zk-0.zk:2281,zk-1.zk:2281/mirrors
+            zookeeper_site: independent
           log:
             format: json
           route:
@@ -316,6 +318,7 @@ spec:
               cert_file: /etc/causeway/zookeeper/tls.crt
               key_file: /etc/causeway/zookeeper/tls.key
             zookeeper: zk-0.zk:2281,zk-1.zk:2281/mirrors
+            zookeeper_site: independent
           log:
             format: json
           route:
@@ -501,6 +504,7 @@ metadata:
           cert_file: /etc/causeway/zookeeper/tls.crt
           key_file: /etc/causeway/zookeeper/tls.key
         zookeeper: zk-0.zk:2281,zk-1.zk:2281/mirrors
+        zookeeper_site: independent
       log:
         format: json
       route:
