@@ -53,7 +53,7 @@ type Config struct {
 	PreserveOffsets bool
 	// Padding has the limits of the padding. They have no config keys.
 	Padding padding.Config
-	// ReplicationFactor applies to created topics; 0 means the target's default.
+	// ReplicationFactor applies to created topics; see topics.Topic.
 	ReplicationFactor int16
 	// TopicConfigs decides which configs are set on created topics, and which config differences between source and
 	// target topics are intended.

@@ -149,6 +149,18 @@ func TestIrreversibleRenameKeepsTheDataOfEverySourceTopic(t *testing.T) {
 	})
 }
 
+func TestCopyGetsTheReplicationFactorOfItsSource(t *testing.T) {
+	t.Parallel()
+	for name, policy := range map[string]topicconfig.Policy{"forward": {}, "reverse": topicconfig.Policy{}.Reverse()} {
+		l := &configFixture{t: t, source: kfaketest.NewCluster(t, kfake.NumBrokers(4)), target: kfaketest.NewCluster(t, kfake.NumBrokers(5))}
+		_, err := l.admin(l.source).CreateTopic(t.Context(), 1, 4, nil, "orders")
+		require.NoError(t, err)
+		l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.TopicConfigs = policy })
+		l.awaitCopying()
+		require.Equal(t, 4, l.target.TopicInfo("orders-copy").NumReplicas, name)
+	}
+}
+
 func TestReverseDirectionCreatesATopicWithItsFormerReplicationFactor(t *testing.T) {
 	t.Parallel()
 	l := newConfigFixture(t)

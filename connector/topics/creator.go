@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
@@ -18,6 +19,8 @@ type Creator struct {
 	Admin *admin.Client
 	// Defaults is the result of topicconfig.BrokerDefaults. It is empty if the broker configs cannot be read.
 	Defaults map[string]string
+	// DefaultReplicas is the result of admin.Client.DefaultReplicas.
+	DefaultReplicas int16
 	// ValidateOnly makes the broker validate the topics without creating them.
 	ValidateOnly bool
 	// BeforeCreate, if set, is called before each request. If it returns an error, the topics are not created.
@@ -30,8 +33,10 @@ type Topic struct {
 	Partitions int32
 	Sources    []topicconfig.Source
 	Policy     topicconfig.Policy // the result of topicconfig.Policy.For
-	// ReplicationFactor is 0 or -1 for the target's default.
+	// ReplicationFactor is the configured value. 0 selects SourceReplicas, and -1 the target's default; see Creator.Create.
 	ReplicationFactor int16
+	// SourceReplicas is the highest replication factor of the source topics, or 0 if it is unknown.
+	SourceReplicas int
 	// Configs are set in addition to those that the policy asks for.
 	Configs map[string]string
 }
@@ -42,6 +47,8 @@ type Result struct {
 	Err error
 	// Configs are the configs of the topic, including the broker's defaults if they can be read.
 	Configs map[string]string
+	// Replicas is the replication factor of the topic, or 0 if it has a default that is unknown.
+	Replicas int
 	// Rejected are the configs that the target rejected. The topic has the broker's defaults for them.
 	Rejected []Rejection
 }
@@ -71,9 +78,13 @@ type attempt struct {
 	policy  topicconfig.Policy
 	sources []topicconfig.Source
 	spec    admin.TopicSpec
+	exact   bool // the replication factor is configured, so the topic is not created with another one
 }
 
 // Create creates topics and returns a result for each name. A topic that exists already is not an error.
+//
+// Unless its replication factor is configured, a topic gets that of its source, or the target's default if that is higher. If
+// the target has too few brokers or a policy against that number, the topic gets the highest number that the target accepts.
 //
 // If the target rejects some configs, the topic is created with the remaining configs. There is one exception: without
 // a rejected config, the target topic might delete data earlier than the source topic. Such a topic is not created,
@@ -82,24 +93,24 @@ func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 	attempts := make([]*attempt, len(topics))
 	for i, t := range topics {
 		desired := t.Policy.Desired(t.Sources, topicconfig.Target{Partitions: t.Partitions, Configs: c.Defaults})
+		configs := topicconfig.With(t.Configs, desired)
 		attempts[i] = &attempt{
 			policy:  t.Policy,
 			sources: t.Sources,
+			exact:   t.ReplicationFactor > 0,
 			spec: admin.TopicSpec{
 				Name:              t.Name,
 				Partitions:        t.Partitions,
-				ReplicationFactor: cmp.Or(t.ReplicationFactor, -1),
-				Configs:           topicconfig.With(t.Configs, desired),
+				ReplicationFactor: c.wantedReplicas(t, configs),
+				Configs:           configs,
 			},
 		}
 	}
 
 	c.send(ctx, attempts)
+	c.send(ctx, c.fitReplicas(ctx, invalid(attempts)))
 
-	invalid := slices.DeleteFunc(slices.Clone(attempts), func(a *attempt) bool {
-		return errclass.Of(a.Err) != errclass.Invalid
-	})
-	retry := slices.DeleteFunc(c.removeRejectedConfigs(ctx, invalid), func(a *attempt) bool {
+	retry := slices.DeleteFunc(c.removeRejectedConfigs(ctx, invalid(attempts)), func(a *attempt) bool {
 		target := topicconfig.Target{Partitions: a.spec.Partitions, Configs: a.spec.Configs}
 		if !a.policy.LosesData(a.sources, target, c.Defaults) {
 			return false
@@ -114,9 +125,49 @@ func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 		a.Configs = map[string]string{}
 		maps.Copy(a.Configs, c.Defaults)
 		maps.Copy(a.Configs, a.spec.Configs)
+		a.Replicas = int(cmp.Or(max(a.spec.ReplicationFactor, 0), c.DefaultReplicas))
 		results[a.spec.Name] = a.Result
 	}
 	return results
+}
+
+// wantedReplicas returns the replication factor of the first request for a topic with the given configs.
+func (c Creator) wantedReplicas(t Topic, configs map[string]string) int16 {
+	switch {
+	case t.ReplicationFactor > 0:
+		return t.ReplicationFactor
+	case t.ReplicationFactor < 0, t.SourceReplicas == 0:
+		return cmp.Or(c.DefaultReplicas, -1)
+	}
+	// With fewer replicas than min.insync.replicas, the topic would reject every record.
+	inSync, _ := strconv.ParseInt(cmp.Or(configs[topicconfig.MinInsyncReplicas], c.Defaults[topicconfig.MinInsyncReplicas]), 10, 16)
+	return max(int16(t.SourceReplicas), c.DefaultReplicas, int16(inSync))
+}
+
+// invalid returns the attempts that the target has rejected because of their settings.
+func invalid(attempts []*attempt) []*attempt {
+	return slices.DeleteFunc(slices.Clone(attempts), func(a *attempt) bool { return errclass.Of(a.Err) != errclass.Invalid })
+}
+
+// fitReplicas replaces the replication factors that the target rejects, and returns the attempts that it has changed.
+func (c Creator) fitReplicas(ctx context.Context, attempts []*attempt) (changed []*attempt) {
+	attempts = slices.DeleteFunc(attempts, func(a *attempt) bool { return a.exact })
+	wanted := map[string]int16{}
+	for _, a := range attempts {
+		wanted[a.spec.Name] = a.spec.ReplicationFactor
+	}
+
+	fitted, failed := c.Admin.FitReplicas(ctx, wanted)
+	for _, a := range attempts {
+		name := a.spec.Name
+		if failed[name] != nil {
+			a.Err = failed[name]
+		} else if fitted[name] != wanted[name] {
+			a.spec.ReplicationFactor = fitted[name]
+			changed = append(changed, a)
+		}
+	}
+	return changed
 }
 
 // DataLossError means that a topic was not created because the target rejected a config that protects its data.
@@ -145,6 +196,9 @@ func specsOf(attempts []*attempt) []admin.TopicSpec {
 }
 
 func (c Creator) send(ctx context.Context, attempts []*attempt) {
+	if len(attempts) == 0 {
+		return
+	}
 	create := c.Admin.CreateTopics
 	if c.ValidateOnly {
 		create = c.Admin.TryTopics

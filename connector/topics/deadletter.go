@@ -94,6 +94,7 @@ func (m *Manager) writeDeadLetter(
 			Sources:           []topicconfig.Source{keepAll},
 			Policy:            policy,
 			ReplicationFactor: m.replicationFactor(source.Topic),
+			SourceReplicas:    pair.Target.LikelyReplicas(meta.Brokers), // as durable as the copy
 		}
 		if err := m.create(ctx, Creator{}, []Topic{spec}, Groups{topic: {source.Topic}})[topic]; err != nil {
 			return creationError(err)

@@ -30,7 +30,7 @@ import (
 type Config struct {
 	Create            bool               // create missing topics
 	AddPartitions     bool               // add missing partitions to existing topics
-	ReplicationFactor int16              // replication factor of created topics; 0 means the target's default
+	ReplicationFactor int16              // replication factor of created topics; see Topic
 	Policy            topicconfig.Policy // Deps.Handler supplies its Rules
 	Selection         lineage.Selection  // the source topics that the route selects by name
 	RequestTimeout    time.Duration
@@ -130,7 +130,7 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 		if errors.Is(sources.err, errclass.ErrUnsupported) { // unlike a missing ACL, an operator cannot fix this
 			sources = m.assumeUnknownConfigs(target, sources)
 		}
-		topic := Topic{Name: target, Sources: sources.topics, Policy: sources.policy}
+		topic := Topic{Name: target, Sources: sources.topics, Policy: sources.policy, SourceReplicas: sources.replicas}
 		topic.ReplicationFactor = m.replicationFactor(groups[target][0])
 		for _, s := range sources.topics {
 			topic.Partitions = max(topic.Partitions, s.Partitions)
@@ -164,7 +164,7 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 	return failed
 }
 
-// replicationFactor returns the replication factor for the target topic of a source topic, or 0 for the target's default.
+// replicationFactor returns Topic.ReplicationFactor for the target topic of a source topic.
 func (m *Manager) replicationFactor(source string) int16 {
 	topic, _ := m.deps.Handler.Topic(source) // the topic is known to have a target topic
 	return cmp.Or(topic.ReplicationFactor, m.cfg.ReplicationFactor)
@@ -177,6 +177,7 @@ func (m *Manager) create(ctx context.Context, creator Creator, specs []Topic, gr
 	broker, _ := m.deps.TargetAdmin.BrokerConfig(ctx)
 	creator.Admin = m.deps.TargetAdmin
 	creator.Defaults = topicconfig.BrokerDefaults(broker)
+	creator.DefaultReplicas = m.deps.TargetAdmin.DefaultReplicas(ctx, specs[0].Name, broker)
 	failed := map[string]error{}
 	var reports []events.Event
 	for name, result := range creator.Create(ctx, specs) {

@@ -42,7 +42,7 @@ func (m *Manager) readOriginals(ctx context.Context, sources, targets []string) 
 func (o originals) apply(set *sourceSet, source topicconfig.Source, name, target string) topicconfig.Source {
 	policy := set.policy
 	original := o.bySource[name]
-	set.replicas = original.Replicas
+	set.formerReplicas = original.Replicas
 	set.restored, set.unknown = policy.Restored(source, original)
 	set.err = cmp.Or(set.err, o.err)
 
@@ -66,9 +66,15 @@ func (m *Manager) restoreOriginals(
 		return nil, nil
 	}
 
-	meta, err := m.deps.Target.Metadata(ctx, specs[0].Name)
-	if err != nil {
-		return nil, fmt.Errorf("count the brokers of the target: %w", err)
+	former := map[string]int16{}
+	for _, spec := range specs {
+		former[spec.Name] = int16(sets[spec.Name].formerReplicas)
+	}
+	fitted, failed := m.deps.TargetAdmin.FitReplicas(ctx, former)
+	for _, err := range failed {
+		if !rejected(err) { // the creation reports a missing ACL, and only for its own topic
+			return nil, err
+		}
 	}
 
 	deviations := map[string][]string{}
@@ -79,11 +85,11 @@ func (m *Manager) restoreOriginals(
 			deviations[spec.Name] = append(deviations[spec.Name], fmt.Sprintf(format, args...))
 		}
 
-		replicas := min(set.replicas, len(meta.Brokers))
-		spec.ReplicationFactor = int16(replicas)
-		if replicas < set.replicas {
-			note("the replication factor is %d instead of %d, because the cluster has too few brokers",
-				replicas, set.replicas)
+		// Without a former replication factor that the cluster accepts, the topic is created like any other copy.
+		spec.ReplicationFactor = max(fitted[spec.Name], 0)
+		replicas := int(spec.ReplicationFactor)
+		if 0 < replicas && replicas < set.formerReplicas {
+			note("the replication factor is %d instead of %d, which the cluster rejects", replicas, set.formerReplicas)
 		}
 
 		spec.Configs = maps.Clone(set.restored)

@@ -25,12 +25,13 @@ type sourceSet struct {
 	cluster *route.ClusterIdentity
 	err     error
 
+	replicas       int    // see Topic.SourceReplicas
 	declaredWriter string // the result of topicconfig.DeclaredWriter
 
 	// These fields are set only in a reverse direction. They are used if the target topic does not exist.
-	replicas int               // the topic's former replication factor, or 0
-	restored map[string]string // see topicconfig.Policy.Restored
-	unknown  []string
+	formerReplicas int               // the topic's former replication factor, or 0
+	restored       map[string]string // see topicconfig.Policy.Restored
+	unknown        []string
 }
 
 // describeSources reads the source topics of each target topic. That includes source topics that other workers mirror
@@ -73,6 +74,7 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 			partitions := int32(len(meta.Topics[name].Partitions))
 			topic, _ := m.deps.Handler.Topic(name) // this cannot fail, because the topic is known to map to the target
 			set.err = cmp.Or(set.err, errs[name])
+			set.replicas = max(set.replicas, meta.Topics[name].LikelyReplicas(meta.Brokers))
 			source := topicconfig.Source{Partitions: partitions, Configs: configs[name], Rewritten: topic.Records != nil}
 			if m.cfg.Policy.IsReverse() {
 				source = originals.apply(&set, source, name, target)
@@ -116,7 +118,7 @@ func (m *Manager) assumeUnknownConfigs(target string, set sourceSet) sourceSet {
 	for i := range set.topics {
 		set.topics[i].Configs = topicconfig.Unknown()
 	}
-	return sourceSet{policy: set.policy, topics: set.topics}
+	return sourceSet{policy: set.policy, topics: set.topics, replicas: set.replicas}
 }
 
 // mergedSources returns all source topics that the route mirrors into the target topic of the local

@@ -47,6 +47,8 @@ type Config struct {
 	CreatesTopics bool
 	// AddsPartitions is true if a direction adds partitions to a target topic that has fewer than its source topic.
 	AddsPartitions bool
+	// IntendedReplicas is observe.Deps.IntendedReplicas.
+	IntendedReplicas func(ctx context.Context, topics []string) (map[string]int, error)
 	// SyncsConfigs is route.sync.configs.enabled.
 	SyncsConfigs bool
 	// TopicConfigs is route.sync.configs.

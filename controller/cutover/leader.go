@@ -148,10 +148,11 @@ func (l *leader) buildObservers(deps *Deps) {
 		Promotions: l.records.Table,
 		Gaps:       l.gaps,
 
-		AddsPartitions: l.cfg.AddsPartitions,
-		Search:         func(observed *observe.Observation) observe.Search { return l.watcher.Foreign.Search(observed) },
-		SearchRevision: func() uint64 { return l.watcher.Foreign.SearchRevision() },
-		CompareStarts:  starts.Compare,
+		AddsPartitions:   l.cfg.AddsPartitions,
+		IntendedReplicas: l.cfg.IntendedReplicas,
+		Search:           func(observed *observe.Observation) observe.Search { return l.watcher.Foreign.Search(observed) },
+		SearchRevision:   func() uint64 { return l.watcher.Foreign.SearchRevision() },
+		CompareStarts:    starts.Compare,
 	})
 
 	l.finder = &gaps.Finder{

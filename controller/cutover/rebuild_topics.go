@@ -103,7 +103,7 @@ func (r *topicReplacer) definitions(
 		onStandby := rebuild.Topics[name].OnStandby
 		err := cmp.Or(failed[name], rejected[onStandby])
 		if err == nil && int(found[name].ReplicationFactor) > rebuild.Standby.Brokers {
-			err = fmt.Errorf("its replication factor is %d, but the number of live brokers is %d",
+			err = fmt.Errorf("its replication factor is %d, but the number of live brokers is %d; wait until the others are back",
 				found[name].ReplicationFactor, rebuild.Standby.Brokers)
 		}
 		if err != nil {

@@ -206,7 +206,7 @@ func (p *probe) needState(ctx context.Context, name string) {
 		err = statelog.CheckTopic(ctx, p.cluster.Admin, name, len(topic.Partitions))
 	case errors.Is(topic.Err, kerr.UnknownTopicOrPartition) && p.denies(name, kmsg.ACLOperationCreate):
 		// Create on the cluster resource is enough, and only a request that the broker validates shows that.
-		err = p.cluster.Admin.TryTopics(ctx, statelog.Config{Topic: name}.Spec(len(p.described.Brokers)))[name]
+		err = p.cluster.Admin.TryTopics(ctx, statelog.Config{Topic: name}.Spec(1))[name]
 	}
 	if errors.Is(err, statelog.ErrUnsafe) || errclass.Of(err) == errclass.Authorization {
 		p.others = append(p.others, fmt.Sprintf("topic %s cannot hold the state: %v", name, err))

@@ -62,7 +62,7 @@ type group struct {
 
 type side struct {
 	configs      map[string]admin.TopicSettings
-	partitions   map[string]int32
+	topics       map[string]wire.TopicMetadata
 	noAuthorizer bool
 	acls         []admin.Binding
 	credentials  []wire.Credential
@@ -182,12 +182,11 @@ func (r *reader) readConfigs(ctx context.Context) {
 		}
 		settings, failed := c.Admin.DescribeTopicSettings(ctx, nil, names...)
 		into.configs = settings
-		into.partitions = make(map[string]int32, len(names))
+		into.topics = m.Topics
 		for _, name := range names {
 			if deleted := c == r.Source && errclass.Of(failed[name]) == errclass.NotFound; !deleted { // discovery handles that
 				check(partConfigs, failed[name])
 			}
-			into.partitions[name] = int32(len(m.Topics[name].Partitions))
 		}
 	}
 	describe(r.Source, namesOf(r.topics, sourceName), &r.source, r.recordErrorUnlessUnsupported)

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -135,15 +136,23 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 		set[t.Source] = source.Set
 	}
 	for _, t := range f.topics {
+		copied := f.target.topics[t.Target]
 		target := topicconfig.Target{
-			Partitions: f.target.partitions[t.Target],
+			Partitions: int32(len(copied.Partitions)),
 			Configs:    f.target.configs[t.Target].Effective,
 		}
 		if target.Configs == nil { // the source topic has only defaults, or the part is incomplete
 			continue
 		}
 		target.Configs = topicconfig.With(target.Configs, f.failover.Configs[t.Target])
-		if differences := policy.For(t.Source).Differences(set[t.Source], sources[t.Target], target); len(differences) > 0 {
+
+		// The copy would reject every record with that value. The status reports its missing replicas instead.
+		wanted := set[t.Source]
+		if inSync, _ := strconv.Atoi(wanted[topicconfig.MinInsyncReplicas]); target.Partitions > 0 && inSync > copied.ReplicationFactor() {
+			wanted = maps.Clone(wanted)
+			delete(wanted, topicconfig.MinInsyncReplicas)
+		}
+		if differences := policy.For(t.Source).Differences(wanted, sources[t.Target], target); len(differences) > 0 {
 			found = append(found, status.ConfigDiffers.Of(status.ScopeTopic, t.Source,
 				"topic "+t.Source+" has "+strings.Join(differences, ", ")))
 		}

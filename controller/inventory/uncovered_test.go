@@ -54,7 +54,7 @@ func TestUncoveredItems(t *testing.T) {
 			set := map[string]string{key: source}
 			f.source.configs = map[string]admin.TopicSettings{"orders": {Effective: set, Overrides: set}}
 			f.target.configs = map[string]admin.TopicSettings{"copy": {Effective: map[string]string{key: target}}}
-			f.target.partitions = map[string]int32{"copy": 1}
+			f.target.topics = map[string]wire.TopicMetadata{"copy": {Partitions: []wire.PartitionMetadata{{Replicas: []int32{1, 2}}}}}
 		}
 	}
 	users := func(f *facts) {
@@ -110,17 +110,18 @@ func TestUncoveredItems(t *testing.T) {
 			},
 			want: []string{item(status.PrefixNotReleased, "acl")},
 		},
-		"config that is copied":              {change: sets("retention.ms", "5", "9"), want: differs},
-		"timestamp type":                     {change: sets("message.timestamp.type", "LogAppendTime", "CreateTime"), want: differs},
-		"clean elections":                    {change: sets(uncleanElection, "true", "false")},
-		"excluded config":                    {change: sets("segment.ms", "5", "9")},
-		"overridden config":                  {change: sets("flush.ms", "5", "9")},
-		"equal despite an override":          {change: sets("flush.ms", "5", "5")},
-		"neither equal nor overridden":       {change: sets("flush.ms", "5", "7"), want: differs},
-		"another spelling":                   {change: sets("min.cleanable.dirty.ratio", "0.50", "0.5")},
-		"higher size limit":                  {change: sets("max.message.bytes", "5", "9")},
-		"retention of two partitions in one": {change: sets("retention.bytes", "5", "10")},
-		"reverse route on Kafka 4":           {change: sets("message.timestamp.after.max.ms", topicconfig.Unlimited, "3600000")},
+		"config that is copied":        {change: sets("retention.ms", "5", "9"), want: differs},
+		"timestamp type":               {change: sets("message.timestamp.type", "LogAppendTime", "CreateTime"), want: differs},
+		"clean elections":              {change: sets(uncleanElection, "true", "false")},
+		"excluded config":              {change: sets("segment.ms", "5", "9")},
+		"overridden config":            {change: sets("flush.ms", "5", "9")},
+		"equal despite an override":    {change: sets("flush.ms", "5", "5")},
+		"neither equal nor overridden": {change: sets("flush.ms", "5", "7"), want: differs},
+		"another spelling":             {change: sets("min.cleanable.dirty.ratio", "0.50", "0.5")},
+		"higher size limit":            {change: sets("max.message.bytes", "5", "9")},
+		"min.insync.replicas above the replicas of the copy": {change: sets("min.insync.replicas", "3", "1")},
+		"retention of two partitions in one":                 {change: sets("retention.bytes", "5", "10")},
+		"reverse route on Kafka 4":                           {change: sets("message.timestamp.after.max.ms", topicconfig.Unlimited, "3600000")},
 
 		"ACL under the source's name": {source: []string{writes}, target: []string{writes}, want: lacks(writes)},
 		"ACL under the target's name": {source: []string{writes}, target: []string{"allow app write topic copy"}},

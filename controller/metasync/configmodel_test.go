@@ -88,7 +88,7 @@ func (w *configWorld) cutover() {
 
 	want := maps.Clone(w.set)
 	if w.active == sideA && want[topicconfig.MinInsyncReplicas] != "" { // B has one replica
-		require.Equal(w.t, []string{"skipped:min.insync.replicas=2"}, statuses(released.Unapplied))
+		require.Empty(w.t, released.Unapplied, "an operator must not set a value with which the topic rejects every record")
 		want[topicconfig.MinInsyncReplicas] = "1"
 	}
 	require.Subset(w.t, w.configs(1-w.active), want)

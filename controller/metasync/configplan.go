@@ -185,7 +185,8 @@ func (t *topicConfigs) planRemaining(
 		case change.Current == "":
 			change.lose("the target does not have this config")
 		case key == topicconfig.MinInsyncReplicas && replicas > t.replicas:
-			change.lose(fmt.Sprintf("the replication factor of the target topic is %d, "+
+			// This is not a change for an operator to make. The readiness reports the missing replicas.
+			change.skip(fmt.Sprintf("the replication factor of the target topic is %d, "+
 				"so it would reject every record with acks=all", t.replicas))
 		case !synced && lifted[key] == "":
 			change.lose(t.notSynced(cfg, &change))

@@ -147,7 +147,7 @@ func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs 
 		}
 		err = cmp.Or(err, from.failed[topic.Source])
 		configs.sourceIDs[topic.Source] = source.ID
-		configs.sourceReplicas = source.ReplicationFactor()
+		configs.sourceReplicas = source.LikelyReplicas(r.now.source.Brokers)
 		found := topicconfig.Source{
 			Partitions: int32(len(source.Partitions)),
 			Rewritten:  topic.Rewritten,

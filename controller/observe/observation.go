@@ -68,6 +68,9 @@ type Observation struct {
 	Search            Search
 	// AddsPartitions is true if the workers add the partitions that a target topic lacks.
 	AddsPartitions bool
+	// IntendedReplicas has the replication factor that the operator has chosen for the copy of a source topic, if there is one.
+	// It may omit the topics whose copies have as many replicas as they have.
+	IntendedReplicas map[string]int
 	// Fillers has an error for each unfinished copy that may have filler records. Only Observer.WithFillers sets it.
 	Fillers map[route.Partition]error
 	// Groups is the result of a round of group sync. It is nil if group sync is off. Only WithGroups sets it.

@@ -62,6 +62,8 @@ type Deps struct {
 	AddsPartitions bool // see Observation
 	Promotions     func() *topicstate.Table
 	Gaps           GapTable
+	// IntendedReplicas returns Observation.IntendedReplicas for some source topics. It may be nil.
+	IntendedReplicas func(ctx context.Context, topics []string) (map[string]int, error)
 	// Search returns Observation.Search. It does no I/O.
 	Search func(*Observation) Search
 	// SearchRevision returns a number that grows whenever Search may have another result for the same observation.
@@ -343,9 +345,28 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		observed.StartsNotCompared = o.deps.CompareStarts(limited, observed, began)
 		observed.Gaps = o.deps.Gaps.Known()
 	}
+	if err := o.readIntendedReplicas(ctx, observed); err != nil {
+		return nil, fmt.Errorf("read the intended replication factors: %w", err)
+	}
 	observed.Search = o.deps.Search(observed)
 	o.readKeys(ctx, source, observed)
 	return observed, ctx.Err()
+}
+
+// readIntendedReplicas sets Observation.IntendedReplicas. Normally no copy has fewer replicas, and it reads nothing.
+func (o *Observer) readIntendedReplicas(ctx context.Context, observed *Observation) (err error) {
+	var smaller []string
+	for name, topic := range observed.Topics {
+		source := observed.Source.Topics[name]
+		copied := observed.Target.Topics[topic.Target]
+		if len(source.Partitions) > 0 && len(copied.Partitions) > 0 && copied.ReplicationFactor() < source.ReplicationFactor() {
+			smaller = append(smaller, name)
+		}
+	}
+	if len(smaller) > 0 && o.deps.IntendedReplicas != nil {
+		observed.IntendedReplicas, err = o.deps.IntendedReplicas(ctx, smaller)
+	}
+	return err
 }
 
 // Source reads only the offsets of source topics.

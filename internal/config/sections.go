@@ -154,8 +154,9 @@ type Topics struct {
 	// as 30s.
 	DiscoverInterval yamlconf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
 
-	// The replication factor of created topics, unless a rule has one; 0 or -1 uses the target's
-	// default.replication.factor. It does not apply to the source after a failback.
+	// The replication factor of created topics, unless a rule has one. 0 uses that of the source topic or the target's
+	// default, whichever is higher, as far as the target has brokers; -1 uses the target's default. It does not apply to the
+	// source after a failback.
 	ReplicationFactor int `yaml:"replication_factor" min:"-1" max:"32767"`
 
 	handler.Config `yaml:",inline"`

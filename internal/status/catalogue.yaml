@@ -322,6 +322,14 @@
       remedy: >-
         To keep the order of each key, let the consumers catch up on {target} before the producers start. A compacted
         topic keeps the old value of a key in its old partition.
+- code: fewer_replicas
+  condition: config_differs
+  severity: info
+  summary: topics have fewer replicas on {target} than on {source}
+  remedy: >-
+    Add replicas on {target} with `kafka-reassign-partitions.sh`, after adding brokers if it has too few. If fewer replicas are
+    intended, add `config_differs:TOPIC` to `route.readiness.ignore`.
+  ignorable: true
 - code: log_starts_not_compared
   condition: inventory_incomplete
   severity: info
@@ -911,6 +919,12 @@
   remedy: >-
     Read `log-cleaner.log` on the broker that leads the state topic, and restart the broker if its cleaner thread has died.
     Check that `log.cleaner.enable` is true, and that `min.compaction.lag.ms` of the topic is 0.
+- code: state_not_durable
+  condition: maintenance_needed
+  severity: warning
+  summary: a broker failure can lose records of the state topic
+  remedy: >-
+    Change the topic as the message says. If fewer replicas are intended, set `coordination.kafka.replication_factor`.
 - code: memory_exhausted
   condition: maintenance_needed
   severity: warning
@@ -2168,12 +2182,6 @@
   remedy: >-
     If the groups exist already, correct `route.sync.groups.include` (`--groups`), or grant Describe on them to the
     principal of the mirror.
-- code: state_not_durable
-  condition: maintenance_needed
-  severity: info
-  summary: a broker failure can lose records of the state topic
-  remedy: >-
-    Change the topic as the message says. If fewer replicas are intended, set `coordination.kafka.replication_factor`.
 - code: throttled
   condition: lagging
   severity: info

@@ -38,6 +38,7 @@ const (
 	FailedOver                Code = "failed_over"
 	StrandedUnknown           Code = "stranded_unknown"
 	StrandedRecords           Code = "stranded_records"
+	FewerReplicas             Code = "fewer_replicas"
 	PartitionCountsDiffer     Code = "partition_counts_differ"
 	LogStartsNotCompared      Code = "log_starts_not_compared"
 	KnownGaps                 Code = "known_gaps"

@@ -91,7 +91,7 @@
         Synced consumer groups need nothing. Translate offsets that are stored outside Kafka with `causeway offsets translate`.
         Gateways need identical offsets.
     - name: config_differs
-      summary: Topic configs, partition counts or client quotas differ.
+      summary: Topic configs, partition counts, replication factors or client quotas differ.
       action: Change them on the standby. `causeway sync plan` lists the topic configs.
     - name: group_not_selected
       summary: Groups would have no offsets on the standby.

@@ -44,7 +44,7 @@ func Risks() []RiskInfo {
 		{RiskRecordsLost, "The cluster that the clients will use lacks some records.", false},
 		{RiskRecordsDiffer, "Consumers may read duplicates or outdated values, or may fail to decode records.", false},
 		{RiskOffsetsDiffer, "Offsets that applications keep outside Kafka refer to other records.", false},
-		{RiskSettingsDiffer, "Topics get other partition counts or configs.", false},
+		{RiskSettingsDiffer, "Topics get fewer replicas, or other partition counts or configs.", false},
 		{RiskGroupSkipsRecords, "Consumer groups may skip records.", false},
 		{RiskGroupRepeatsRecords, "Consumer groups read some records again.", false},
 		{RiskClientsLockedOut, "Clients may be unable to connect, read or write.", false},

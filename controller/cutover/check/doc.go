@@ -19,6 +19,7 @@
 //     [Gaps] and [LogStarts] report the earlier differences that package gaps has found. [RebuildsComplete] reports
 //     a copy that was deleted on purpose.
 //   - Each key in the partition that its producer will choose: [SamePartitions], from both partition counts.
+//   - As many replicas of each partition: [SameDurability], from both replication factors.
 //   - The same latest value for each key of a compacted topic: [Keys], from the verdicts of package keys.
 //   - Each group at its next record: [Groups], or [LastKnownGroups] in a failover, from groupsync.Group.Risks.
 //   - Each group on only one cluster: [OneCluster], from groupsync.OverlapFinder.

@@ -26,6 +26,7 @@ func Differences(observed *observe.Observation) finding.Set {
 		incompleteSearches(observed),
 		targetTransactions(observed),
 		SamePartitions(observed),
+		SameDurability(observed),
 		Keys(observed),
 	)
 }

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/causeway-mirror/causeway/controller"
@@ -20,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
 // buildFeatures builds the features that need both clusters and the checkpoint store.
@@ -212,6 +214,22 @@ func (c *Controller) newKeys() *keys.Job {
 	})
 }
 
+// intendedReplicas returns the replication factors that the operator has chosen for the copies of some source topics. A
+// reverse direction has no replication_factor. Its target topics are as intended if they have the number that they had while they
+// were active, because a higher number on the other cluster is a setting for that cluster.
+func (c *Controller) intendedReplicas(ctx context.Context, topics []string) (map[string]int, error) {
+	originals, err := topicconfig.Originals(c.deps.Store).Get(ctx, topics) // only a reverse direction has them
+	if err != nil {
+		return nil, err
+	}
+	intended := make(map[string]int, len(topics))
+	for _, name := range topics {
+		byRule := int(mappingOf(c.deps.Handler, name).ReplicationFactor)
+		intended[name] = cmp.Or(byRule, c.file.Topics.ReplicationFactor, originals[name].Replicas)
+	}
+	return intended, nil
+}
+
 // newCutovers builds promote, failover and failback. Call it after the other features have been built.
 func (c *Controller) newCutovers() *cutover.Manager {
 	cfg := cutover.DefaultConfig()
@@ -219,6 +237,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 	cfg.ReadOnly = c.file.Server.ReadOnly
 	cfg.CreatesTopics = c.file.Topics.Create
 	cfg.AddsPartitions = c.file.Topics.AddsPartitions()
+	cfg.IntendedReplicas = c.intendedReplicas
 	cfg.TopicConfigs = c.file.ConfigPolicy(c.reloaded.topicConfigs)
 	cfg.SyncsConfigs = c.file.Sync.Configs.Enabled
 	cfg.StateOnTarget = c.file.StateLostWith(&c.file.Target, &c.file.Source)

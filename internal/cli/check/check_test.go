@@ -359,8 +359,9 @@ func TestCheckUsesBrokerDefaultsForNewTopics(t *testing.T) {
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.BrokerConfigs(map[string]string{
 		"message.max.bytes": "1000", "min.insync.replicas": "2", "default.replication.factor": "1", "log.message.timestamp.type": "LogAppendTime",
 	})})
-	r := l.check(t, l.file(t, "include: [orders]", "", ""))
-	requireFinding(t, r, Warning, "target default.replication.factor", "1", "orders")
+	requireCounts(t, l.check(t, l.file(t, "include: [orders]", "", "")), 0, 0)
+	r := l.check(t, l.file(t, "include: [orders], replication_factor: 1", "", ""))
+	requireFinding(t, r, Warning, "route.topics.replication_factor", "1", "orders")
 	requireCounts(t, r, 0, 1)
 	const defaults = "  sync: {configs: {exclude: [message.timestamp.type]}}\n"
 	r = l.check(t, l.file(t, "include: [orders], replication_factor: 2", "", defaults))

@@ -49,6 +49,8 @@ type clusterInfo struct {
 
 	configs    map[string]string // the configs of one broker
 	configsErr error             // set if the configs could not be read
+
+	defaultReplicas int16 // the default replication factor; 0 until a missing topic has been checked
 }
 
 func newClusterInfo(role string, cfg cluster.Config) (*clusterInfo, error) {

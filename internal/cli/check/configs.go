@@ -59,6 +59,12 @@ func (p *checker) policyOf(pair *topicPair) topicconfig.Policy {
 	return p.file.ConfigPolicy(p.handler.Configs).For(pair.sourceNames()...)
 }
 
+// configuredReplicas returns the replication_factor that applies to the copy of a source topic.
+func (p *checker) configuredReplicas(source string) int {
+	topic, _ := p.handler.Topic(source) // the topic is known to have a target topic
+	return cmp.Or(int(topic.ReplicationFactor), p.file.Topics.ReplicationFactor)
+}
+
 // validateCreation sends a worker's CreateTopics request with ValidateOnly set. If the target would create the topic,
 // it saves the resulting topic configs and returns true. Otherwise it adds a finding to the report.
 func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pair *topicPair, at result) bool {
@@ -77,13 +83,27 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pai
 		return false
 	}
 
-	creator := topics.Creator{Admin: target.Admin, Defaults: topicconfig.BrokerDefaults(target.configs), ValidateOnly: true}
+	if target.defaultReplicas == 0 {
+		target.defaultReplicas = target.Admin.DefaultReplicas(ctx, pair.Target, target.configs)
+	}
+	sourceReplicas := 0
+	for _, m := range pair.merged {
+		sourceReplicas = max(sourceReplicas, m.source.replicas)
+	}
+
+	creator := topics.Creator{
+		Admin:           target.Admin,
+		Defaults:        topicconfig.BrokerDefaults(target.configs),
+		DefaultReplicas: target.defaultReplicas,
+		ValidateOnly:    true,
+	}
 	created := creator.Create(ctx, []topics.Topic{{
 		Name:              pair.Target,
 		Partitions:        partitions,
 		Sources:           sources,
 		Policy:            policy,
-		ReplicationFactor: cmp.Or(pair.ReplicationFactor, int16(p.file.Topics.ReplicationFactor)),
+		ReplicationFactor: int16(p.configuredReplicas(pair.Source)),
+		SourceReplicas:    sourceReplicas,
 	}})[pair.Target]
 	_, losesData := errors.AsType[*topics.DataLossError](created.Err)
 	if created.Err != nil && !losesData {
@@ -114,6 +134,7 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pai
 		p.add(found, pair.Target)
 	}
 	pair.target.configs = created.Configs
+	pair.target.replicas = created.Replicas
 	return !losesData
 }
 

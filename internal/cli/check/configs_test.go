@@ -57,6 +57,14 @@ func TestCheckValidatesTheReplicationFactor(t *testing.T) {
 		l.problems(t, l.file(t, `include: [orders], replication_factor: 3`, "", "")), "the target has two brokers")
 }
 
+func TestCheckReportsACopyWithFewerReplicas(t *testing.T) {
+	t.Parallel()
+	l := newFixture(t, []kfake.Opt{kfake.NumBrokers(3), kfake.SeedTopics(1, "orders")}, nil)
+	fewer := map[string]Severity{"orders " + readinessKey: Warning}
+	require.Equal(t, fewer, l.problems(t, l.file(t, `include: [orders]`, "", "")), "the target has two brokers")
+	require.Empty(t, l.problems(t, l.file(t, `include: [orders], replication_factor: 2`, "", "")), "the difference is intended")
+}
+
 // A broker before Kafka 0.11 creates every topic that a Metadata request names.
 func TestCheckDoesNotTriggerTopicAutoCreation(t *testing.T) {
 	t.Parallel()

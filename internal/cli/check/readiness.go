@@ -45,10 +45,13 @@ func (p *checker) compareClusters(ctx context.Context, source, target *clusterIn
 		Status:         &status.Status{},
 		Promotions:     &topicstate.Table{},
 		AddsPartitions: p.file.Topics.AddsPartitions(),
+
+		IntendedReplicas: map[string]int{},
 	}
 	var topics []metasync.Topic
 	for _, pair := range pairs {
 		observed.Topics[pair.Source] = observe.Topic{Target: pair.Target, Partitions: pair.source.partitions}
+		observed.IntendedReplicas[pair.Source] = p.configuredReplicas(pair.Source)
 		topics = append(topics, metasync.Topic{Source: pair.Source, Target: pair.Target, Partitions: pair.source.partitions})
 	}
 
@@ -62,6 +65,11 @@ func (p *checker) compareClusters(ctx context.Context, source, target *clusterIn
 
 	// The rules that compare a checkpoint, a gap or keys find nothing, because the observation has no stored state.
 	found := append(rules.Leaders(observed), rules.Equivalent(observed)...)
+	for _, pair := range pairs {
+		if wouldBeCreated := pair.target.partitions == 0 && pair.target.replicas > 0; wouldBeCreated {
+			found = append(found, rules.EnoughReplicas(observed, pair.Source, pair.target.replicas)...)
+		}
+	}
 	p.limits = found.Conditions(finding.Context{Source: p.file.Source.Name, Target: p.file.Target.Name})
 	if err := cmp.Or(observed.Source.Err, observed.Target.Err); err != nil {
 		p.limits = append(p.limits, status.ClustersNotCompared.OfRoute(err.Error()))

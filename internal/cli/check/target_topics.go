@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -242,39 +241,18 @@ func (p *checker) checkDefaults(target *clusterInfo, pair *topicPair) {
 		return
 	}
 
-	// Problems with the default replication factor are only warnings. A dedicated KRaft controller uses its own
-	// default.replication.factor, which can differ from the broker's value that is checked here.
-	key := "target default.replication.factor"
-	fix := "increase the default replication factor, set route.topics.replication_factor, or create the topic manually"
-	replicas, err := strconv.ParseInt(target.configs["default.replication.factor"], 10, 64)
-	if n := cmp.Or(int(pair.ReplicationFactor), p.file.Topics.ReplicationFactor); n > 0 {
-		key = "route.topics.replication_factor"
+	replicas := int64(pair.target.replicas)
+	if least, _ := pair.target.intConfig("min.insync.replicas"); 0 < replicas && replicas < least {
+		key := "route.topics.replication_factor"
 		if index, found := pair.Rules["replication_factor"]; found {
 			key = config.RuleKey(index, "replication_factor")
 		}
-		fix = "increase it"
-		replicas = int64(n)
-		err = nil
-	}
-
-	switch least, _ := pair.target.intConfig("min.insync.replicas"); {
-	case err != nil:
-	case replicas < least:
 		p.add(result{
 			Severity: Warning,
 			Key:      key,
 			Value:    decimal(replicas),
 			Reason:   fmt.Sprintf("min.insync.replicas is %d, so every produce request with acks=all would fail", least),
-			Fix:      fix,
-		}, pair.Target)
-	case replicas == 1 && pair.source.replicas > 1 && target.brokers > 1:
-		p.add(result{
-			Severity: Warning,
-			Key:      key,
-			Value:    decimal(replicas),
-			Reason: fmt.Sprintf("the source topic has %d replicas, but the target topic would have only one, "+
-				"so one broker failure would lose its data", pair.source.replicas),
-			Fix: fix,
+			Fix:      "increase the replication factor if the target has enough brokers, or lower min.insync.replicas",
 		}, pair.Target)
 	}
 }

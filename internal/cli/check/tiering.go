@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/connector"
@@ -142,7 +141,7 @@ func (p tiering) reportLocalCopy(pair *topicPair, size sizeEstimate) (total floa
 		facts[0] = "the source topic is tiered, and its whole copy may be on the local disks of the target brokers"
 	}
 
-	replicas := p.targetReplicas(pair)
+	replicas := pair.target.replicas
 	switch {
 	case size.err != nil:
 		facts = append(facts, "the size of the source topic is unknown: "+size.err.Error())
@@ -167,15 +166,6 @@ func (p tiering) reportLocalCopy(pair *topicPair, size sizeEstimate) (total floa
 	}
 	p.add(found, pair.Source)
 	return total
-}
-
-// targetReplicas returns the replication factor that a target topic has or will get, or 0 if it is unknown.
-func (p tiering) targetReplicas(pair *topicPair) int {
-	replicas := cmp.Or(pair.target.replicas, int(pair.ReplicationFactor), p.file.Topics.ReplicationFactor)
-	if replicas <= 0 {
-		replicas, _ = strconv.Atoi(p.target.configs["default.replication.factor"]) // missing without the ACL
-	}
-	return replicas
 }
 
 // sizeReductions lists the settings with which a copy has fewer records than its source topic.

@@ -24,7 +24,7 @@ type topicInfo struct {
 	partitions int32
 	leaderless int
 	leaders    map[route.Partition]int32
-	replicas   int // replica count of partition 0
+	replicas   int // the replication factor; for a missing target topic, the one that it would get
 	isr        int // size of the smallest ISR among the partitions
 	operations wire.Operations
 	configs    map[string]string // nil if the principal may not describe the configs
@@ -74,6 +74,7 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 			err:        t.Err,
 			partitions: int32(len(t.Partitions)),
 			leaders:    metadata.Leaders([]string{name}),
+			replicas:   t.LikelyReplicas(metadata.Brokers),
 			isr:        math.MaxInt,
 			operations: t.Operations,
 			id:         t.ID,
@@ -82,9 +83,6 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 		for _, part := range t.Partitions {
 			if part.Leader < 0 {
 				info.leaderless++
-			}
-			if part.Partition == 0 {
-				info.replicas = len(part.Replicas)
 			}
 			info.isr = min(info.isr, len(part.ISR))
 		}

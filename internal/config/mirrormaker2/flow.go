@@ -151,7 +151,7 @@ func (f flow) route(source, target string) route {
 func (f flow) topics(source string) topics {
 	section := topics{ReplicationFactor: 2, DiscoverInterval: f.interval("refresh.topics.interval.seconds")}
 	if n, ok := f.number("replication.factor"); ok {
-		section.ReplicationFactor = max(n, 0) // -1 selects the broker's default, as 0 does in Causeway
+		section.ReplicationFactor = max(n, 0) // -1 selects the broker's default, and Causeway's 0 gives at least that
 	}
 	if refresh := f.get("true", "refresh.topics.enabled"); !refresh.isTrue() {
 		f.note(Difference, refresh.key, "Causeway always discovers new topics and partitions")

@@ -32,7 +32,7 @@ func (c *Client) CreateTopic(ctx context.Context, spec TopicSpec) error {
 }
 
 // CreateTopics is like CreateTopic, but batches many topics into each request. It returns the errors by topic name. The
-// names must be unique.
+// names must be unique. A broker that is down counts for the replication factor, and gets its replicas when it returns.
 func (c *Client) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
 	return c.createTopics(ctx, "create topic", specs, false)
 }
@@ -126,9 +126,19 @@ func (c *Client) createPartitions(
 	})
 }
 
-// createTopics sends one CreateTopics request and returns the errors by topic. It bypasses sarama's ClusterAdmin, which
-// can create only one topic per request.
+// createTopics creates topics and returns the errors by topic.
 func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateOnly bool) (map[string]error, error) {
+	failed, err := s.topicErrors(details, validateOnly)
+	if err != nil {
+		return nil, err
+	}
+	err = s.createOnAbsentBrokers(details, failed, validateOnly)
+	return failed, err
+}
+
+// sendCreateTopics sends one CreateTopics request. It bypasses sarama's ClusterAdmin, which can create only one topic per
+// request.
+func (s *session) sendCreateTopics(details map[string]*sarama.TopicDetail, validateOnly bool) (*sarama.CreateTopicsResponse, error) {
 	controller, err := s.client.Controller()
 	if err != nil {
 		return nil, err
@@ -136,9 +146,12 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateO
 	if err := s.adaptToBroker(controller, details); err != nil {
 		return nil, err
 	}
+	return controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details, adminTimeout, validateOnly))
+}
 
-	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details,
-		adminTimeout, validateOnly))
+// topicErrors calls sendCreateTopics, and returns the errors by topic.
+func (s *session) topicErrors(details map[string]*sarama.TopicDetail, validateOnly bool) (map[string]error, error) {
+	response, err := s.sendCreateTopics(details, validateOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +207,7 @@ func (s *session) adaptToBroker(controller *sarama.Broker, details map[string]*s
 
 	var factor int16
 	for _, detail := range details {
-		if detail.ReplicationFactor != -1 {
+		if detail.ReplicationFactor != -1 || len(detail.ReplicaAssignment) > 0 {
 			continue
 		}
 		if factor == 0 {

@@ -8,15 +8,18 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
 // maxReplicas is the replication factor of the state topic on a cluster with at least that many brokers.
@@ -25,6 +28,7 @@ const maxReplicas = 3
 const (
 	cleanupPolicy, uncleanElection = "cleanup.policy", "unclean.leader.election.enable"
 	segmentBytes, dirtyRatio       = "segment.bytes", "min.cleanable.dirty.ratio"
+	minInSync                      = "min.insync.replicas"
 	maxMessageBytes                = "1048588" // Kafka's default; the broker may be configured with a lower one
 )
 
@@ -38,16 +42,28 @@ func (c Config) topicConfigs(replicas int) map[string]string {
 		segmentBytes:            strconv.Itoa(16 << 20),
 		"segment.ms":            "3600000",
 		uncleanElection:         "false",
-		"min.insync.replicas":   strconv.Itoa(max(1, replicas-1)),
+		minInSync:               strconv.Itoa(max(1, replicas-1)),
 		"max.message.bytes":     maxMessageBytes,
 	}
 	maps.Copy(configs, c.TopicConfigs)
 	return configs
 }
 
-// Spec describes the state topic that is created on a cluster with the given number of brokers.
-func (c Config) Spec(brokers int) admin.TopicSpec {
-	replicas := cmp.Or(c.ReplicationFactor, min(brokers, maxReplicas))
+// Fit describes the state topic that is created on a cluster. A broker that is down does not lower its replication factor.
+func (c Config) Fit(ctx context.Context, adminClient *admin.Client) (admin.TopicSpec, error) {
+	if c.ReplicationFactor != 0 {
+		return c.Spec(c.ReplicationFactor), nil
+	}
+	spec := c.Spec(maxReplicas)
+	if err := adminClient.TryTopics(ctx, spec)[c.Topic]; errclass.Of(err) != errclass.Invalid {
+		return spec, nil // the creation reports any other error
+	}
+	fitted, failed := adminClient.FitReplicas(ctx, map[string]int16{c.Topic: maxReplicas})
+	return c.Spec(int(fitted[c.Topic])), failed[c.Topic]
+}
+
+// Spec describes a state topic with the given replication factor, or with the cluster's default for -1.
+func (c Config) Spec(replicas int) admin.TopicSpec {
 	return admin.TopicSpec{
 		Name:              c.Topic,
 		Partitions:        1,
@@ -72,7 +88,7 @@ func checkedConfigs(
 	if partitions != 1 {
 		return nil, fmt.Errorf("%w: it has %d partitions, but must have exactly one; %s", ErrUnsafe, partitions, repair)
 	}
-	names := []string{cleanupPolicy, uncleanElection, segmentBytes, dirtyRatio}
+	names := []string{cleanupPolicy, uncleanElection, segmentBytes, dirtyRatio, minInSync}
 	configs, failed := adminClient.DescribeTopicConfigs(ctx, names, topic)
 	if err := failed[topic]; err != nil {
 		return nil, err
@@ -119,7 +135,10 @@ func (l *Log) prepare(ctx context.Context) error {
 	topic := metadata.Topics[l.cfg.Topic]
 	switch {
 	case errors.Is(topic.Err, kerr.UnknownTopicOrPartition):
-		spec := l.cfg.Spec(len(metadata.Brokers))
+		spec, err := l.cfg.Fit(ctx, l.admin)
+		if err != nil {
+			return err
+		}
 		l.log.Info("creating the state topic", "topic", spec.Name, "replication_factor", spec.ReplicationFactor)
 		if err := l.admin.CreateTopic(ctx, spec); err != nil {
 			return err
@@ -141,16 +160,29 @@ type settings struct {
 	risk                     error   // why a broker failure can lose records, or nil
 }
 
-// settingsOf interprets the configs of the topic. A topic that was created while other brokers were down has too few
-// replicas, for example. A replication factor that the operator has chosen is not reported.
+// settingsOf interprets the configs of the topic. A topic has too few replicas after its cluster has grown, for example. A
+// replication factor that the operator has chosen is not reported.
 func (l *Log) settingsOf(configs map[string]string, replicas, brokers int) (s settings) {
 	s.segmentBytes, _ = strconv.ParseFloat(configs[segmentBytes], 64)
 	s.dirtyRatio, _ = strconv.ParseFloat(configs[dirtyRatio], 64)
-	if want := int(l.cfg.Spec(brokers).ReplicationFactor); replicas < want {
-		s.risk = fmt.Errorf("%s: its replication factor is %d; increase it to %d with kafka-reassign-partitions.sh",
-			l, replicas, want)
-	} else if replicas > 1 && configs[uncleanElection] == "true" {
-		s.risk = fmt.Errorf("%s: %s is true; set it to false", l, uncleanElection)
+
+	var fixes []string
+	wanted := cmp.Or(l.cfg.ReplicationFactor, min(brokers, maxReplicas))
+	if replicas < wanted {
+		fixes = append(fixes,
+			fmt.Sprintf("its replication factor is %d; increase it to %d with kafka-reassign-partitions.sh", replicas, wanted))
+	}
+	// With one in-sync replica, an acknowledged record may be on only one broker. The replicas must be added first, because
+	// the topic could otherwise reject every record.
+	if max(replicas, wanted) >= maxReplicas && configs[minInSync] == "1" {
+		command := topicconfig.AlterCommand(l.cfg.Cluster.Bootstrap, l.cfg.Topic, map[string]string{minInSync: "2"})
+		fixes = append(fixes, fmt.Sprintf("%s is 1; once the topic has %d replicas, run `%s`", minInSync, maxReplicas, command))
+	}
+	if replicas > 1 && configs[uncleanElection] == "true" {
+		fixes = append(fixes, uncleanElection+" is true; set it to false")
+	}
+	if len(fixes) > 0 {
+		s.risk = fmt.Errorf("%s: %s", l, strings.Join(fixes, "; "))
 	}
 	return s
 }

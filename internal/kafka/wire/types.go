@@ -75,6 +75,39 @@ func (t TopicMetadata) ReplicationFactor() int {
 	return len(slices.MinFunc(t.Partitions, fewer).Replicas)
 }
 
+// ProvenReplicas is like ReplicationFactor, but is never too high because all partitions are being reassigned. It returns 0 for
+// a topic without partitions. live has the brokers of the same response.
+//
+// Metadata does not mark a reassignment. The partition then lists its old and its new replicas, which are at most twice as many,
+// until the new ones have joined the ISR. Only half of the replicas therefore count while one on a live broker is out of sync.
+func (t TopicMetadata) ProvenReplicas(live map[int32]Broker) int {
+	if len(t.Partitions) == 0 {
+		return 0
+	}
+	proven := 0
+	for _, p := range t.Partitions {
+		catchingUp := slices.ContainsFunc(p.Replicas, func(id int32) bool {
+			_, isLive := live[id]
+			return isLive && !slices.Contains(p.ISR, id)
+		})
+		if !catchingUp {
+			return t.ReplicationFactor()
+		}
+		proven = max(proven, (len(p.Replicas)+1)/2)
+	}
+	return min(proven, t.ReplicationFactor())
+}
+
+// LikelyReplicas returns the replication factor for a copy of the topic, or 0 for a topic without partitions. If ProvenReplicas
+// leaves a range, it returns the number in that range that is closest to three, which most topics have.
+func (t TopicMetadata) LikelyReplicas(live map[int32]Broker) int {
+	const usual = 3
+	if len(t.Partitions) == 0 {
+		return 0
+	}
+	return max(t.ProvenReplicas(live), min(t.ReplicationFactor(), usual))
+}
+
 // Operations is a bit set of the operations that the principal may perform on a resource (KIP-430).
 type Operations int32
 
