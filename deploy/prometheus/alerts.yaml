@@ -9,7 +9,8 @@ groups:
   - name: causeway-routes
     rules:
       # Conditions count only if their process also exports the verdict. A worker alone cannot know, for example, that
-      # its unreachable source has been retired.
+      # its unreachable source has been retired. A fault that Kafka can repair by itself, such as the loss of one broker,
+      # becomes an error only after 50 seconds, so the rules need no long delay of their own.
       - alert: CausewayRouteError
         expr: >-
           max by (job, route, direction, condition) (causeway_conditions{severity="error",condition!="process_missing"}
@@ -19,15 +20,15 @@ groups:
         annotations:
           summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has the error {{ $labels.condition }}."
           runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.condition }}"
-      # This condition is normal for a short time, while processes start, stop or take over from each other.
+      # This condition has the same 50 seconds, in which processes can start, stop or take over from each other.
       - alert: CausewayNoLeaderOrWorker
         expr: >-
-          max by (job, route, direction, condition) (causeway_conditions{condition="process_missing"}
+          max by (job, route, direction, condition) (causeway_conditions{severity="error",condition="process_missing"}
           and on (job, instance, route, direction) causeway_route_healthy)
-        for: 2m
+        for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has had the condition {{ $labels.condition }} for 2 minutes."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} lacks a leader or a worker."
           runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.condition }}"
       - alert: CausewayFailedOver
         expr: max by (job, route, direction, condition) (causeway_conditions{condition="failed_over"} and on (job, instance, route, direction) causeway_route_healthy)
@@ -39,7 +40,7 @@ groups:
       - alert: CausewayRouteWarning
         expr: >-
           max by (job, route, direction, condition) (
-          (causeway_conditions{severity="warning",condition!~"process_missing|failed_over"} or causeway_conditions{condition="cutover_in_progress"})
+          (causeway_conditions{severity="warning",condition!="failed_over"} or causeway_conditions{condition="cutover_in_progress"})
           and on (job, instance, route, direction) causeway_route_healthy)
           unless on (job, route, direction) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing"}
         for: 5m

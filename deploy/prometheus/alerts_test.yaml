@@ -48,7 +48,7 @@ tests:
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "0x7 1x11 0 1x9 0x3 stale"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c1",route="r"}', values: "0x7 1x11 0 1x9 0x3 stale"}
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_leader",severity="warning"}', values: "1 1 stale"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_worker",severity="error"}', values: "_ _ 1x5 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_worker",severity="warning"}', values: "_ _ 1 1 stale"}
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="partition_draining",severity="warning"}', values: "_x20 3 stale"}
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="draining",severity="warning"}', values: "_x31 1x3 stale"}
       - {series: 'causeway_route_recovery_point_seconds{job="causeway",instance="c1",route="r"}', values: "_x8 5x26 stale"}
@@ -57,7 +57,7 @@ tests:
       - {series: 'up{job="causeway",instance="c2"}', values: "_x30 0 1x60"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c2",route="r"}', values: "_x32 0x3 1x60"}
       - {series: 'causeway_route_failover_ready{job="causeway",instance="c2",route="r"}', values: "_x32 0x3 1x60"}
-      - {series: 'causeway_conditions{job="causeway",instance="c2",route="r",condition="process_missing",code="worker_unresponsive",severity="error"}', values: "_x34 1 1 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c2",route="r",condition="process_missing",code="worker_unresponsive",severity="warning"}', values: "_x34 1 1 stale"}
     promql_expr_test:
       - eval_time: 20m
         expr: *firing
@@ -71,13 +71,14 @@ tests:
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'causeway_route_healthy{job="causeway",instance="c1",route="r"}', values: "0x30"}
-      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_worker",severity="error"}', values: "1x30"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_worker",severity="warning"}', values: "1 stale"}
+      - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="process_missing",code="no_worker",severity="error"}', values: "_ 1x29"}
       - {series: 'causeway_conditions{job="causeway",instance="c1",route="r",condition="status_unknown",code="partition_not_started",severity="warning"}', values: "4x30"}
     promql_expr_test:
-      - eval_time: 1m45s
+      - eval_time: 1m
         expr: *firing
         exp_samples: []
-      - eval_time: 20m
+      - eval_time: 1m15s
         expr: *firing
         exp_samples:
           - {labels: '{alertname="CausewayNoLeaderOrWorker",route="r",condition="process_missing"}', value: 1}

@@ -72,26 +72,33 @@ type Monitor struct {
 	cfg MonitorConfig
 	log hclog.Logger
 
-	mu      sync.Mutex
-	servers map[string]*server
+	mu       sync.Mutex
+	servers  map[string]*server
+	unpinged map[*unpingedConn]bool
 }
 
 // NewMonitor returns a Monitor without connections.
 func NewMonitor(cfg MonitorConfig, log hclog.Logger) *Monitor {
-	return &Monitor{cfg: cfg, log: log, servers: map[string]*server{}}
+	return &Monitor{cfg: cfg, log: log, servers: map[string]*server{}, unpinged: map[*unpingedConn]bool{}}
 }
 
 // Config returns the time limits.
 func (m *Monitor) Config() MonitorConfig { return m.cfg }
 
-// Watch adds a new TCP connection to address, and returns the connection to use instead. A nil Monitor returns conn.
+// Watch adds a new connection to address, and returns the connection to use instead. A nil Monitor returns conn.
 func (m *Monitor) Watch(ctx context.Context, conn net.Conn, address string, connect Connect) net.Conn {
-	tcp, ok := conn.(*net.TCPConn)
-	if m == nil || !ok {
+	if m == nil {
 		return conn
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	tcp, ok := conn.(*net.TCPConn)
+	if !ok {
+		other := &unpingedConn{Conn: conn, activity: activity{opened: time.Now()}, monitor: m, address: address}
+		m.unpinged[other] = true
+		return other
+	}
+
 	s := m.servers[address]
 	if s == nil {
 		s = &server{Monitor: m, address: address, connect: connect, sockets: map[*Socket]bool{}}
@@ -99,7 +106,7 @@ func (m *Monitor) Watch(ctx context.Context, conn net.Conn, address string, conn
 		ctx, s.stop = context.WithCancel(hclog.WithContext(context.WithoutCancel(ctx), m.log))
 		go s.run(ctx)
 	}
-	socket := &Socket{TCPConn: tcp, server: s, opened: time.Now()}
+	socket := &Socket{TCPConn: tcp, activity: activity{opened: time.Now()}, server: s}
 	s.sockets[socket] = true
 	return socket
 }
@@ -116,12 +123,11 @@ type Owner interface {
 // Socket is a connection that a Monitor watches. It embeds the TCP connection, so net.Buffers still uses writev.
 type Socket struct {
 	*net.TCPConn
+	activity
 
-	server   *server
-	opened   time.Time
-	lastRead atomic.Int64 // a time.Duration since opened
-	silent   atomic.Bool
-	owner    atomic.Pointer[Owner]
+	server *server
+	silent atomic.Bool
+	owner  atomic.Pointer[Owner]
 }
 
 // SocketOf returns the Socket of a plaintext or TLS connection, or nil if no Monitor watches the connection.
@@ -141,9 +147,7 @@ func Underlying(conn net.Conn) net.Conn {
 // Read implements net.Conn.
 func (s *Socket) Read(b []byte) (int, error) {
 	n, err := s.TCPConn.Read(b)
-	if n > 0 {
-		s.lastRead.Store(int64(time.Since(s.opened)))
-	}
+	s.record(n)
 	return n, err
 }
 
@@ -157,9 +161,6 @@ func (s *Socket) Close() error {
 
 // SetOwner enables keepalive requests and the check for an overdue response.
 func (s *Socket) SetOwner(o Owner) { s.owner.Store(&o) }
-
-// Idle returns the time since the connection last received data.
-func (s *Socket) Idle() time.Duration { return time.Since(s.opened) - time.Duration(s.lastRead.Load()) }
 
 // Silent reports whether the Monitor has closed the connection. It is false for a nil Socket.
 func (s *Socket) Silent() bool { return s != nil && s.silent.Load() }

@@ -40,7 +40,8 @@ type Client struct {
 	id        string   // the cluster ID from Bind, or else from the first Metadata response
 	bootstrap []string // the configured addresses, or the result of the latest broker lookup
 	brokers   map[int32]Broker
-	order     []int32 // keys of brokers, in Metadata order
+	order     []int32              // keys of brokers, in Metadata order
+	removed   map[string]time.Time // when an address was first missing from Metadata; see abortRemoved
 	controls  map[string]*control
 	rotation  int // a counter that changes which broker is tried first
 }
@@ -67,6 +68,7 @@ func New(cl cluster.Config, cfg Config, log hclog.Logger) (*Client, error) {
 		cfg:       cfg,
 		log:       log,
 		bootstrap: cl.Bootstrap,
+		removed:   make(map[string]time.Time),
 		controls:  make(map[string]*control),
 	}
 	c.probeTimeout.Store(int64(cfg.ProbeTimeout))
@@ -337,6 +339,7 @@ func (c *Client) setBrokers(order []int32, brokers map[int32]Broker) {
 		wanted[addr] = true
 	}
 
+	previous := c.brokers
 	c.brokers = brokers
 	c.order = order
 	for addr, ctl := range c.controls {
@@ -349,4 +352,5 @@ func (c *Client) setBrokers(order []int32, brokers map[int32]Broker) {
 	for _, ctl := range unused {
 		ctl.close()
 	}
+	c.abortRemoved(previous, brokers)
 }
