@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -28,6 +29,12 @@ type liveDashboard struct {
 // startPrometheus starts a Prometheus that scrapes the processes, and loads the alert rules as they are shipped.
 func startPrometheus(t *testing.T, targets ...harness.API) liveDashboard {
 	t.Helper()
+	return startPrometheusEvery(t, 3*time.Second, time.Second, targets...)
+}
+
+// startPrometheusEvery is startPrometheus with the intervals of the scrapes and of the evaluations, in whole seconds.
+func startPrometheusEvery(t *testing.T, scrape, evaluation time.Duration, targets ...harness.API) liveDashboard {
+	t.Helper()
 	var addresses []string
 	for _, api := range targets {
 		addresses = append(addresses, instance(api))
@@ -37,7 +44,7 @@ func startPrometheus(t *testing.T, targets ...harness.API) liveDashboard {
 	p.WriteFile("alerts.yaml", read(t, "deploy/prometheus/alerts.yaml"))
 	// The interval is also the limit for a scrape. The next scrape makes up for one that fails.
 	p.WriteFile("prometheus.yml", `
-global: {scrape_interval: 3s, evaluation_interval: 1s}
+global: {scrape_interval: `+scrape.String()+`, evaluation_interval: `+evaluation.String()+`}
 rule_files: [alerts.yaml]
 scrape_configs: [{job_name: causeway, static_configs: [{targets: [`+strings.Join(addresses, ", ")+`]}]}]
 `)
