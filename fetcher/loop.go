@@ -198,7 +198,18 @@ func (l *loop) handleConnError(ctx context.Context, err error) {
 		l.f.deps.Log.Warn("source broker unreachable", "broker", l.pair.broker, "error", err)
 	}
 	l.f.router.post(routerMessage{kind: routeBrokerLost, broker: l.pair.broker})
-	_ = l.backoff.Wait(ctx) // fails only if ctx has ended
+	l.backOff(ctx)
+}
+
+// backOff waits before the next connection attempt. It returns early when all partitions have moved to other brokers, because
+// the loop reports its broker as unreachable until then.
+func (l *loop) backOff(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, l.backoff.Next())
+	defer cancel()
+	for ctx.Err() == nil && len(l.slots) > 0 {
+		l.waitForMessage(ctx)
+		l.processMailbox()
+	}
 }
 
 // succeeded resets the backoff and the failure state.

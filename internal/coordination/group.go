@@ -143,10 +143,21 @@ func (m *groupMember) run(ctx context.Context) {
 			m.reject(err)
 			_ = retry.Wait(ctx) // the loop checks ctx
 		default:
-			m.update(func(s *status) { s.problem = m.explain(err) })
+			m.fail(ctx, err)
 			_ = retry.Wait(ctx)
 		}
 	}
+}
+
+// fail reports a failed request, and refreshes the client's list of brokers. franz-go keeps a coordinator that accepts
+// connections without responding, until Metadata no longer lists that broker. A client without topics rarely asks by itself.
+func (m *groupMember) fail(ctx context.Context, err error) {
+	m.update(func(s *status) { s.problem = m.explain(err) })
+	ctx, cancel := context.WithTimeout(ctx, m.group.SessionTimeout/10) // the request may go to the same broker
+	defer cancel()
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{} // nil would request all topics
+	_, _ = request.RequestWith(ctx, m.client)      // the next failure repeats it
 }
 
 // reject handles an error that needs an operator. It ends a process that was never admitted.
@@ -303,7 +314,7 @@ func (m *groupMember) heartbeat(ctx context.Context, generation int32, expiry *t
 			}
 		}
 		if err != nil {
-			m.update(func(s *status) { s.problem = m.explain(err) })
+			m.fail(ctx, err)
 			continue
 		}
 		expiry.Reset(m.group.SessionTimeout - time.Since(sent))

@@ -1,6 +1,8 @@
 package network
 
 import (
+	"errors"
+	"maps"
 	"net"
 	"sync/atomic"
 	"time"
@@ -59,6 +61,43 @@ func (m *Monitor) CloseIf(address string, selected func(Activity) bool) (closed 
 		_ = conn.Close() // the client gets an error from its pending read
 	}
 	return len(found)
+}
+
+// errRefused is the cause in the error of Monitor.CheckDial.
+var errRefused = errors.New("the server has stopped responding, and has left its cluster")
+
+// Refuse makes CheckDial fail for an address, for some time or until Allow is called. A nil Monitor refuses nothing.
+func (m *Monitor) Refuse(address string, duration time.Duration) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.refused, func(_ string, until time.Time) bool { return time.Now().After(until) })
+	m.refused[address] = time.Now().Add(duration)
+}
+
+// Allow ends the effect of Refuse.
+func (m *Monitor) Allow(address string) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.refused, address)
+}
+
+// CheckDial returns the error of a failed dial while an address is refused, and otherwise nil.
+func (m *Monitor) CheckDial(address string) error {
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Now().Before(m.refused[address]) {
+		return &net.OpError{Op: "dial", Net: "tcp", Err: errRefused}
+	}
+	return nil
 }
 
 // unpingedConn is a connection that is not TCP, such as one in memory. No NAT gateway can forget it, so only CloseIf applies.

@@ -75,11 +75,18 @@ type Monitor struct {
 	mu       sync.Mutex
 	servers  map[string]*server
 	unpinged map[*unpingedConn]bool
+	refused  map[string]time.Time // until when, by address
 }
 
 // NewMonitor returns a Monitor without connections.
 func NewMonitor(cfg MonitorConfig, log hclog.Logger) *Monitor {
-	return &Monitor{cfg: cfg, log: log, servers: map[string]*server{}, unpinged: map[*unpingedConn]bool{}}
+	return &Monitor{
+		cfg:      cfg,
+		log:      log,
+		servers:  map[string]*server{},
+		unpinged: map[*unpingedConn]bool{},
+		refused:  map[string]time.Time{},
+	}
 }
 
 // Config returns the time limits.

@@ -49,6 +49,9 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, &DialError{Address: address, Err: err}
 	}
+	if err := c.Monitor.CheckDial(c.Proxy.Qualify(address)); err != nil {
+		return nil, &DialError{Address: address, Err: err}
+	}
 	secure, err := c.TLSConfig()
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
@@ -212,6 +213,7 @@ func (l *Log) pinLogStart(ctx context.Context, client *kadm.Client) error {
 func (l *Log) inspect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
 	defer cancel()
+	l.running.Go(func() { l.refreshBrokers(ctx) })
 	metadata, err := l.wire.Metadata(ctx, l.cfg.Topic)
 	if _, replaced := errors.AsType[*wire.ClusterError](err); replaced {
 		// This also stops the writes, because franz-go checks no cluster ID.
@@ -251,6 +253,15 @@ func (l *Log) inspect(ctx context.Context) {
 		if l.cfg.OnReplaced != nil {
 			l.identity.remember(ctx, topic.ID)
 		}
+	}
+}
+
+// refreshBrokers requests the brokers while an inspection is slow, until ctx ends. The inspection may be waiting for a frozen
+// broker, like the reader, the producer and the group member. The wire client aborts all their requests when a Metadata
+// response no longer lists that broker.
+func (l *Log) refreshBrokers(ctx context.Context) {
+	for backoff.Sleep(ctx, l.cfg.InspectInterval) {
+		_, _ = l.wire.Brokers(ctx) // the reader reports an outage
 	}
 }
 

@@ -14,6 +14,9 @@ const (
 	removedIdle = 5 * time.Second
 	// removedMemory is how long a client remembers a removed broker. Clients with older metadata may still connect to it.
 	removedMemory = time.Minute
+	// removedRefusal is how long new connections to a frozen broker fail at once. franz-go would otherwise connect again for
+	// each queued request. The refusal must end by itself, because that broker may be the only one that returns.
+	removedRefusal = 15 * time.Second
 )
 
 // abortRemoved fails the requests of the whole process that wait for a broker which the cluster has removed.
@@ -28,6 +31,7 @@ func (c *Client) abortRemoved(previous, current map[int32]Broker) {
 	listed := make(map[string]bool, len(current))
 	for _, b := range current {
 		listed[b.Addr] = true
+		c.cluster.Monitor.Allow(c.cluster.Proxy.Qualify(b.Addr))
 	}
 
 	c.mu.Lock()
@@ -44,6 +48,7 @@ func (c *Client) abortRemoved(previous, current map[int32]Broker) {
 	for _, addr := range removed {
 		idle := func(conn network.Activity) bool { return conn.Idle() >= removedIdle }
 		if closed := c.cluster.Monitor.CloseIf(c.cluster.Proxy.Qualify(addr), idle); closed > 0 {
+			c.cluster.Monitor.Refuse(c.cluster.Proxy.Qualify(addr), removedRefusal)
 			c.log.Debug("closed the connections to a broker that has left the cluster", "addr", addr, "connections", closed)
 		}
 	}

@@ -59,6 +59,8 @@ func TestRequestsToARemovedBrokerAreAborted(t *testing.T) {
 		require.NoError(t, slow.Err())
 		require.NoError(t, slowBootstrap.Err())
 		require.NoError(t, active.Err())
+		require.Error(t, monitor.CheckDial("b:9092"))
+		require.NoError(t, monitor.CheckDial("balancer:9092"))
 
 		time.Sleep(2 * removedIdle)
 		list("a:9092")
@@ -66,6 +68,7 @@ func TestRequestsToARemovedBrokerAreAborted(t *testing.T) {
 
 		returned := connect("b:9092", true)
 		list("a:9092", "b:9092")
+		require.NoError(t, monitor.CheckDial("b:9092"))
 		time.Sleep(2 * removedIdle)
 		list("a:9092", "b:9092")
 		require.NoError(t, returned.Err())
