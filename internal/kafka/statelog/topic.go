@@ -128,6 +128,7 @@ func (l *Log) truncated() error {
 func (l *Log) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
 	defer cancel()
+	l.running.Go(func() { l.refreshBrokers(ctx) })
 	client := kadm.NewClient(l.client)
 	metadata, err := client.Metadata(ctx, l.cfg.Topic)
 	if err != nil {
@@ -256,7 +257,7 @@ func (l *Log) inspect(ctx context.Context) {
 	}
 }
 
-// refreshBrokers requests the brokers while an inspection is slow, until ctx ends. The inspection may be waiting for a frozen
+// refreshBrokers requests the brokers while a check of the topic is slow, until ctx ends. The check may be waiting for a frozen
 // broker, like the reader, the producer and the group member. The wire client aborts all their requests when a Metadata
 // response no longer lists that broker.
 func (l *Log) refreshBrokers(ctx context.Context) {

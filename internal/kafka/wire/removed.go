@@ -55,9 +55,13 @@ func (c *Client) abortRemoved(previous, current map[int32]Broker) {
 	// A bootstrap address that is not listed may be a load balancer, behind which a large request is slow. The first response
 	// of a connection is never slow.
 	for _, addr := range bootstrap {
-		if !listed[addr] {
-			hangs := func(conn network.Activity) bool { return !conn.Responded() && conn.Idle() >= removedIdle }
-			c.cluster.Monitor.CloseIf(c.cluster.Proxy.Qualify(addr), hangs)
+		if listed[addr] {
+			continue
+		}
+		hangs := func(conn network.Activity) bool { return !conn.Responded() && conn.Idle() >= removedIdle }
+		closed := c.cluster.Monitor.CloseIf(c.cluster.Proxy.Qualify(addr), hangs)
+		if closed > 0 && len(bootstrap) > 1 { // a new client needs one of the addresses
+			c.cluster.Monitor.Refuse(c.cluster.Proxy.Qualify(addr), removedRefusal)
 		}
 	}
 }
