@@ -1,12 +1,9 @@
 package boundary
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -57,30 +54,25 @@ func (c *Cluster) EndOfRecords(
 	return max(first, last.First) + 1, err
 }
 
-// Members describes consumer groups, and names one that is rebalancing. It omits the groups that it may not describe.
+// Members returns the members of the consumer groups that exist, and names one that is rebalancing. It omits the groups
+// that it may not describe.
 func (c *Cluster) Members(
 	ctx context.Context, names []string,
-) (_ map[string][]groups.Member, rebalancing string, _ error) {
-	if len(names) == 0 {
-		return nil, "", nil
-	}
-	listing, err := c.Groups.List(ctx)
-	maps.DeleteFunc(listing.Groups, func(name string, _ groups.Listed) bool {
-		_, found := slices.BinarySearch(names, name)
-		return !found
-	})
-	described, failed := c.Groups.Members(ctx, listing)
-	for name, listed := range listing.Groups {
-		if listed.Active() && listed.State != "Stable" {
+) (members map[string][]groups.Member, rebalancing string, err error) {
+	described, err := c.Groups.Describe(ctx, names)
+	members = map[string][]groups.Member{}
+	for name, group := range described {
+		if group.ProtocolType == "consumer" || group.State == "Empty" {
+			members[name] = group.Members
+		}
+		if len(group.Members) > 0 && group.State != "Stable" {
 			rebalancing = name
-		} else if listed.State == "Empty" {
-			described[name] = nil
 		}
 	}
-	if err = cmp.Or(err, listing.Err, failed); err != nil && !readDenied(err) {
-		return described, rebalancing, fmt.Errorf("describe the consumer groups on %s: %w", c.Name, err)
+	if err != nil && !readDenied(err) {
+		return members, rebalancing, fmt.Errorf("describe the consumer groups on %s: %w", c.Name, err)
 	}
-	return described, rebalancing, nil
+	return members, rebalancing, nil
 }
 
 // Producers returns the producer state of topics. It omits the partitions on brokers before Kafka 2.8.

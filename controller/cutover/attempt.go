@@ -46,8 +46,9 @@ type attempt struct {
 
 // memory is what one leader remembers between the attempts of a plan. The next leader starts with an empty one.
 type memory struct {
-	growth *observe.Growth
-	source *sourceBudget // a failover reads its source only through it
+	growth        *observe.Growth
+	source        *sourceBudget // a failover reads its source only through it
+	awaitsMarkers bool          // see awaitListed
 
 	fetched  map[route.Partition]route.Offset // the positions of the workers at the first attempt of flush
 	complete map[route.Partition]time.Time    // the recovery points of a failover, from before the workers were stopped

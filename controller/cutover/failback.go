@@ -287,10 +287,13 @@ func mirroredBack(both directions, observed *observe.Observation) map[string]boo
 
 // checkTailsQuiet waits for the producers that still write to the old source, because their records would stay there, or
 // be deleted by a rebuild. A source that has not grown since the cutover needs no further observation.
-func (r *reverser) checkTailsQuiet(_ context.Context, try *attempt) error {
+func (r *reverser) checkTailsQuiet(ctx context.Context, try *attempt) error {
 	measured := try.measured
 	growing, conclusive := try.memory.growth.Track(measured.Observation, time.Now(), r.quiet)
 	try.add(check.Abandoned(measured.Observation, growing))
+	if err := r.reader.awaitSourceTransactions(ctx, try, measured.Observation); err != nil {
+		return err
+	}
 	for p, cut := range topicstate.Partitions(measured.Promoted) {
 		if !conclusive && cut.Missing() != 0 && !measured.Source.Empty(p.Topic) {
 			return stillWatching(try)

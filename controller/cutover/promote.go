@@ -178,7 +178,10 @@ func (d *drainer) checkQuiet(ctx context.Context, try *attempt) error {
 	if !conclusive {
 		return stillWatching(try)
 	}
-	return nil
+	if try.blocked() { // running producers always have open transactions
+		return nil
+	}
+	return d.reader.awaitSourceTransactions(ctx, try, observed)
 }
 
 func (d *drainer) groupsStep() step {

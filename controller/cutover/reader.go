@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
@@ -16,6 +17,8 @@ import (
 // topicReader observes the topics of a step.
 type topicReader struct {
 	poll     time.Duration
+	source   *boundary.Cluster
+	target   *boundary.Cluster
 	observer *observe.Observer
 	records  *topicstate.Store
 }

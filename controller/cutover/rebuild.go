@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/boundary"
@@ -44,7 +45,7 @@ func (s *steps) rebuild() *procedure {
 				Description: "Check that only this route uses the topics on {target}",
 				IfStopped:   NothingChanged,
 				Observe:     s.copyReplacer.observeAnyTarget,
-				Checks:      checks,
+				Checks:      slices.Concat(checks, []stepFunc{s.reader.awaitTargetTransactions}),
 				Do:          s.copyChecker.awaitProducers,
 			},
 			// Stops a topic, compares it, stores its settings, deletes it, and creates it. Each attempt starts from

@@ -96,12 +96,14 @@ func (c adminCluster) settings(ctx context.Context, topics []string) (map[string
 }
 
 // members returns the members of all consumer groups that the principal may describe.
-func (c adminCluster) members(ctx context.Context) (map[string][]groups.Member, error) {
+func (c adminCluster) members(ctx context.Context) (members map[string][]groups.Member, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	listing, listErr := c.Groups.List(ctx)
-	members, describeErr := c.Groups.Members(ctx, listing)
-	if err := cmp.Or(listErr, listing.Err, describeErr); err != nil && errclass.Of(err) != errclass.Authorization {
+	listing, err := c.Groups.List(ctx)
+	if err == nil {
+		members, err = c.Groups.Members(ctx, listing)
+	}
+	if err != nil && errclass.Of(err) != errclass.Authorization {
 		return nil, fmt.Errorf("describe the consumer groups on %s: %w", c.Name, err)
 	}
 	return members, nil
@@ -153,8 +155,8 @@ func (r *rebuilder) preview(ctx context.Context) {
 	r.listLostOffsets(ctx)
 }
 
-// listLostOffsets names the groups that only the standby has, and whose offsets go with the deleted topics. The plan says in any
-// case that offsets are deleted, so a failed request only omits names.
+// listLostOffsets names the groups that only the standby has, and whose offsets go with the deleted topics. The plan says in
+// any case that offsets are deleted, so a failed request is only a warning.
 func (r *rebuilder) listLostOffsets(ctx context.Context) {
 	deleted := r.StandbyNames(r.ToDelete())
 	if len(deleted) == 0 {
@@ -165,7 +167,8 @@ func (r *rebuilder) listLostOffsets(ctx context.Context) {
 	defer cancel()
 	onStandby, standbyErr := standby.Groups.List(ctx)
 	onActive, activeErr := active.Groups.List(ctx)
-	if standbyErr != nil || activeErr != nil {
+	if err := cmp.Or(standbyErr, onStandby.Err, activeErr, onActive.Err); err != nil {
+		r.noteUnknownOffsets(err)
 		return
 	}
 
@@ -177,13 +180,23 @@ func (r *rebuilder) listLostOffsets(ctx context.Context) {
 	}
 	slices.Sort(names)
 	fetched := standby.Groups.Fetch(ctx, names)
+	var failure error
 	for _, name := range names {
+		failure = cmp.Or(failure, fetched[name].Err)
 		for p, committed := range fetched[name].Offsets {
 			if slices.Contains(deleted, p.Topic) && !lag.IsTag(committed.Metadata) { // a progress group is no consumer
 				r.try.notes.AddGroup(finding.Of(status.GroupOffsetsDeleted), name, "")
 				break
 			}
 		}
+	}
+	r.noteUnknownOffsets(failure)
+}
+
+// noteUnknownOffsets warns that listLostOffsets may have missed groups. The inventory reports a missing ACL.
+func (r *rebuilder) noteUnknownOffsets(err error) {
+	if err != nil && !errclass.DeniedOrUnsupported(err) {
+		r.try.notes.Add(finding.Of(status.GroupOffsetsDeleted), "it is unknown which groups: "+err.Error())
 	}
 }
 

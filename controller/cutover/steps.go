@@ -43,6 +43,8 @@ func newSteps(cfg Config, deps *Deps, l *leader) *steps {
 	s := &steps{ignored: deps.Ignored}
 	s.reader = topicReader{
 		poll:     cfg.Poll,
+		source:   deps.Source,
+		target:   deps.Target,
 		observer: l.observer,
 		records:  l.records,
 	}

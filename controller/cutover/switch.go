@@ -511,7 +511,7 @@ func (h *holder) commitDrained(ctx context.Context, try *attempt) error {
 	var incomplete finding.Set
 	var reading errgroup.Group
 	reading.Go(func() error { // a slow coordinator can open a transaction after the phase HoldTransactions
-		transactions, incomplete = h.transactions.listTransactions(ctx, try)
+		transactions, incomplete = listTransactions(ctx, h.source, try.Names())
 		return nil
 	})
 	reading.Go(func() (err error) {

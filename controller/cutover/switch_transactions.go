@@ -144,7 +144,7 @@ func (e *transactionEnder) producersInTransaction(
 			}
 		}
 	}
-	listed, incomplete := e.listTransactions(ctx, try)
+	listed, incomplete := listTransactions(ctx, e.source, try.Names())
 	try.add(incomplete)
 	for _, transaction := range listed {
 		producer := clientswitch.Producer{ID: transaction.ProducerID, Epoch: transaction.Epoch}

@@ -44,6 +44,7 @@ func (s *steps) undo() *procedure {
 					s.undoChecker.measureCopies,
 					s.undoChecker.checkResumable,
 					s.undoChecker.checkCreatedTopics,
+					s.reader.awaitTargetTransactions,
 				},
 				Do: s.resumer.seedOwn,
 			},

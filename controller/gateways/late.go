@@ -163,6 +163,11 @@ func checkConfirmed(v *View) (found finding.Set) {
 	if v.Hold != nil && v.Hold.Forced && v.DirectiveAge() >= refusalTime && len(v.where(refuses)) > 0 {
 		reason.Case = status.CaseDuringHold
 	}
+	// Other holds wait for the responses to the requests in flight, so a broker that has failed delays a gateway that works.
+	broken := func(c *contact) bool { return v.unconfirmed(c) && len(v.whyUnresponsive(c)) > 0 }
+	if v.Hold != nil && !v.Hold.Forced && len(v.where(broken)) == 0 {
+		reason.Remedy = status.CasePausing
+	}
 	found.AddResources(reason, v.Unconfirmed(), "it has not paused its clients")
 	return found
 }

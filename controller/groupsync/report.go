@@ -147,6 +147,8 @@ func (r *round) reportListing(news map[Problem][]Group) string {
 		result = failure(SourceUnavailable, r.source.listing.Err)
 	case r.target.err != nil:
 		result = failure(TargetUnavailable, r.target.err)
+	case retriable(r.target.listing.Err) != nil: // a group that runs on the target may look absent
+		result = failure(TargetUnavailable, r.target.listing.Err)
 	}
 	if result.State != "" {
 		problems[result.Problem] = result

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -21,7 +22,8 @@ import (
 
 // Store stores lineage records on a cluster as committed offset metadata. *groups.Client implements it.
 type Store interface {
-	// Groups lists the consumer groups whose names start with prefix.
+	// Groups lists the consumer groups whose names start with prefix. If a partition of __consumer_offsets is offline, it
+	// returns the groups of the other partitions, and kerr.LeaderNotAvailable.
 	Groups(ctx context.Context, prefix string) ([]string, error)
 	// GroupMetadata reads the lineage records of a consumer group, by topic.
 	GroupMetadata(ctx context.Context, group string) (map[string]string, error)
@@ -470,7 +472,8 @@ func (w *Watch) isPromoted(topic, target string) bool {
 func (w *Watch) readOwnRecordsIfAny(ctx context.Context) error {
 	own := Group(w.cfg.Route)
 	groups, err := w.target.Groups(ctx, own)
-	if err != nil || !slices.Contains(groups, own) {
+	mayExist := err == nil && slices.Contains(groups, own) || errors.Is(err, kerr.LeaderNotAvailable)
+	if !mayExist {
 		return err
 	}
 	texts, err := w.target.GroupMetadata(ctx, own)
@@ -481,11 +484,11 @@ func (w *Watch) readOwnRecordsIfAny(ctx context.Context) error {
 // fetchUpstream reads all lineage records on the source.
 func (w *Watch) fetchUpstream(ctx context.Context) (map[string][]Hop, error) {
 	groups, err := w.source.Groups(ctx, GroupPrefix)
-	if err != nil {
+	// An offline partition of __consumer_offsets must not keep every topic from starting, and a later round finds a loop
+	// that it has hidden. The lineage records of a known group must not appear to be deleted, so that group is still read.
+	if err != nil && !errors.Is(err, kerr.LeaderNotAvailable) {
 		return nil, err
 	}
-	// ListGroups silently omits a group whose coordinator is unavailable. The group's lineage records would then appear
-	// to be deleted. To get an error instead, also read every group that is already known.
 	for _, hops := range w.upstream {
 		for _, h := range hops {
 			groups = append(groups, Group(h.Route))

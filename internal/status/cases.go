@@ -72,6 +72,7 @@ const (
 	CaseSwitch           Case = "switch"            // a promote moves the clients of gateways
 	CaseForcedSwitch     Case = "forced_switch"     // a failover moves them
 	CaseLaterSwitch      Case = "later_switch"      // a failback prepares the cluster to which they would move back
+	CasePausing          Case = "pausing"           // the gateway reports to the leader, but has not confirmed the hold yet
 	CaseClient           Case = "client"            // a client of a gateway would stop working
 	CaseClosed           Case = "closed"            // only closed connections of the client have caused the fact
 	CaseNoCopy           Case = "no_copy"           // the target has no copy of the topic

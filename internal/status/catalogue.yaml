@@ -1000,6 +1000,10 @@
     Start the gateway, or repair its disk or its connection to the API. Otherwise stop it, delete its `--state`, and run
     `causeway gateways remove ID --route ROUTE`. The records that a running gateway forwards after a cutover stay on the
     old cluster.
+  cases:
+    pausing: >-
+      The gateway is running, and may be waiting for the response of a broker. Check that all brokers of {source} respond,
+      and read the gateway's log. Run the command again if it has timed out.
   in:
     cutover:
       summary: gateways do not respond to the leader, so their clients cannot be moved
@@ -1496,13 +1500,18 @@
       Let its producer end it, or use `kafka-transactions.sh abort`. If you accept this code, the switch aborts each
       transaction that does not end within a second, and fences its producer. The mirror needs the ACL Write on the
       transactional ID for that.
+  in:
+    undo:
+      summary: partitions have an open transaction on {target}
+    rebuild:
+      summary: partitions have an open transaction on {target}
 - code: transactions_unknown
   condition: open_transaction
   severity: warning
-  summary: the switch can miss an open transaction that has no record yet
+  summary: the cutover can miss an open transaction that has no record yet
   remedy: >-
-    Every broker must be available and run Kafka 3.0 or later, and the mirror needs the ACL Describe on the
-    transactional IDs of the clients. A missed transaction shifts the offsets of the reverse direction.
+    Wait until Kafka has moved the coordinators of a failed broker. The mirror also needs Kafka 3.0 or later, and the ACL
+    Describe on the transactional IDs of the clients. A missed transaction shifts the offsets of the standby.
 - code: source_reachable
   condition: request_refused
   severity: warning

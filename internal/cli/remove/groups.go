@@ -1,6 +1,7 @@
 package remove
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -115,7 +116,7 @@ func (s *site) readGroups(ctx context.Context, names []string) (map[string]group
 		names = append(names, own...)
 
 		listing, err := s.Groups.List(ctx)
-		if err != nil {
+		if err = cmp.Or(err, listing.Err); err != nil {
 			return nil, err
 		}
 		for name, group := range listing.Groups {

@@ -78,9 +78,13 @@ func (d *deployment) readTopic(ctx context.Context, s *site) error {
 	case stored.foreign != nil && s.isTarget:
 		return fmt.Errorf("%s belongs to another deployment: %w; %w", stored.name, stored.foreign, ErrOtherDeployment)
 	case stored.foreign == nil:
-		hosts, err := s.Groups.MemberHosts(ctx, name)
+		group, err := s.Groups.DescribeGroup(ctx, name)
 		if err != nil {
 			return err
+		}
+		var hosts []string
+		for _, member := range group.Members {
+			hosts = append(hosts, member.Host)
 		}
 		if len(hosts) > 0 {
 			return fmt.Errorf("group %s on %s has %s: %w", name, s.name, counted(hosts, "member"), ErrRunning)

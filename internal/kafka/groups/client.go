@@ -32,8 +32,9 @@ type Client struct {
 	mu           sync.Mutex // guards the fields below
 	closed       bool
 	idle         map[int32][]*wire.Conn // by broker ID: the connections that no call is using
-	coordinators map[string]int32       // broker ID by group, for Fetch and Commit
+	coordinators map[string]int32       // broker ID by group, for Describe, Fetch and Commit
 	unresponsive map[int32]error        // the timeout error of each broker that is being probed
+	sampled      map[string]*placement  // by topic: where the samples of the latest complete listing were described
 	responsive   int32                  // a broker that responded to the latest ListGroups request; -1 if there is none
 }
 
@@ -65,6 +66,7 @@ func newWithLimits(cfg cluster.Config, limits wire.Config, timeout time.Duration
 		idle:         map[int32][]*wire.Conn{},
 		coordinators: map[string]int32{},
 		unresponsive: map[int32]error{},
+		sampled:      map[string]*placement{},
 	}, nil
 }
 

@@ -4,6 +4,9 @@
 // and report errors per group (docs/adr/022-group-sync.md). The other methods access one group: the progress group, the
 // lineage records or the progress of a dead-letter replay. They wait a few seconds for a coordinator that is moving.
 //
+// A listing of groups or transactions has an error unless it is known to be complete; coordinators.go has the rule.
+// [Client.Describe] needs no listing, because it asks the coordinator of each group.
+//
 // Each call has its own connection to a coordinator, which later calls reuse. A slow call therefore does not delay
 // the lineage records, for which starting partitions wait. Group sync has its own Client, with a shorter timeout.
 //

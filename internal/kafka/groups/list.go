@@ -1,13 +1,13 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,14 +15,15 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // Listing holds the groups of a cluster. Brokers silently omit the groups that the principal may not describe.
 type Listing struct {
 	ClusterID string
 	Groups    map[string]Listed
-	// Err is the error of a broker whose groups are missing from the listing. The groups of a broker that has left the
-	// cluster are missing without an error, until another broker becomes their coordinator.
+	// Err is set if groups may be missing, because a broker has failed, or a coordinator is missing or moving. A caller
+	// must then not conclude that a group does not exist, or has no members.
 	Err error
 }
 
@@ -31,7 +32,6 @@ type Listed struct {
 	ProtocolType string
 	State        string // empty before Kafka 2.6 (KIP-518)
 	Type         string // such as classic or consumer (KIP-848); empty before Kafka 3.8
-	Coordinator  int32
 }
 
 // Consumes reports whether the group commits consumer offsets. That excludes the groups of Kafka Connect workers and
@@ -46,8 +46,8 @@ func (l Listed) Shares() bool { return l.ProtocolType == "share" }
 // Active reports whether the group is known to have members.
 func (l Listed) Active() bool { return l.State != "" && l.State != "Empty" && l.State != "Dead" }
 
-// List lists the groups of every broker, and remembers their coordinators for Fetch and Commit. It returns an error if
-// no broker responds.
+// List lists the groups of every broker, and remembers their coordinators for Describe, Fetch and Commit. It returns an
+// error if no broker responds.
 func (c *Client) List(ctx context.Context) (Listing, error) {
 	listing, err := c.list(ctx, c.coordinators)
 	c.mu.Lock()
@@ -63,91 +63,59 @@ func (c *Client) List(ctx context.Context) (Listing, error) {
 	return listing, err
 }
 
-// Groups returns the sorted names of the groups that start with prefix. It fails unless every broker responds. Brokers
-// silently omit groups that the principal may not describe. If the list is empty, Groups therefore checks the ACL and
-// returns an authorization error if it is missing.
+// Groups returns the sorted names of the groups that start with prefix. If the listing stays incomplete, it returns the
+// names that it has found together with Listing.Err. Brokers silently omit groups that the principal may not describe. If
+// the list is empty, Groups therefore checks the ACL and returns an authorization error if it is missing.
 func (c *Client) Groups(ctx context.Context, prefix string) ([]string, error) {
 	var listing Listing
 	err := awaitCoordinator(ctx, func() (err error) {
 		listing, err = c.list(ctx, map[string]int32{})
+		return cmp.Or(err, listing.Err)
+	})
+	maps.DeleteFunc(listing.Groups, func(name string, _ Listed) bool { return !strings.HasPrefix(name, prefix) })
+	if err != nil || len(listing.Groups) > 0 {
+		return slices.Sorted(maps.Keys(listing.Groups)), err
+	}
+
+	// Any broker can respond and the group need not exist, because brokers check ACLs first.
+	err = describeClassic(ctx, anyBroker{c.wire}, []string{prefix})[prefix].err
+	if errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return nil, c.wire.Denied(cluster.GroupACL("Describe", prefix+"*"), kerr.GroupAuthorizationFailed)
+	}
+	if _, fromBroker := errors.AsType[*kerr.Error](err); fromBroker {
+		return nil, nil
+	}
+	return nil, err
+}
+
+// list adds each group's broker to coordinators, with c.mu held.
+func (c *Client) list(ctx context.Context, coordinators map[string]int32) (Listing, error) {
+	out := Listing{Groups: map[string]Listed{}}
+	responded := false
+	out.ClusterID, out.Err = c.askCoordinators(ctx, groupCoordinators(), func(broker int32, conn *wire.Conn) error {
+		resp, err := call[*kmsg.ListGroupsResponse](ctx, conn, kmsg.NewPtrListGroupsRequest())
 		if err != nil {
 			return err
 		}
-		return listing.Err
+		if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return fmt.Errorf("%s, broker %d: list groups: %w",
+				c.wire.Label(), broker, c.wire.Denied(cluster.ACLOnCluster("Describe"), err))
+		}
+
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.responsive = broker
+		responded = true
+		for _, g := range resp.Groups {
+			out.Groups[g.Group] = Listed{ProtocolType: g.ProtocolType, State: g.GroupState, Type: g.GroupType}
+			coordinators[g.Group] = broker
+		}
+		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-
-	maps.DeleteFunc(listing.Groups, func(name string, _ Listed) bool { return !strings.HasPrefix(name, prefix) })
-	if len(listing.Groups) == 0 {
-		// Any broker can respond and the group need not exist, because brokers check ACLs first.
-		_, err = c.joined(ctx, anyBroker{c.wire}, prefix)
-		if errors.Is(err, kerr.GroupAuthorizationFailed) {
-			return nil, c.wire.Denied(cluster.GroupACL("Describe", prefix+"*"), kerr.GroupAuthorizationFailed)
-		}
-		if _, fromBroker := errors.AsType[*kerr.Error](err); !fromBroker {
-			return nil, err
-		}
-	}
-	return slices.Sorted(maps.Keys(listing.Groups)), nil
-}
-
-// list queries every broker, because each broker lists only the groups that it coordinates. It adds each group's broker
-// to coordinators, with c.mu held.
-func (c *Client) list(ctx context.Context, coordinators map[string]int32) (Listing, error) {
-	m, err := c.metadata(ctx, nil)
-	if err != nil {
-		return Listing{}, err
-	}
-	out := Listing{ClusterID: m.ClusterID, Groups: map[string]Listed{}}
-	responded := false
-	var brokers sync.WaitGroup
-	for broker := range m.Brokers {
-		brokers.Go(func() {
-			listed, err := c.listOn(ctx, broker)
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			if err != nil {
-				out.Err = err
-				return
-			}
-
-			c.responsive = broker
-			responded = true
-			for _, g := range listed {
-				out.Groups[g.Group] = Listed{
-					ProtocolType: g.ProtocolType,
-					State:        g.GroupState,
-					Type:         g.GroupType,
-					Coordinator:  broker,
-				}
-				coordinators[g.Group] = broker
-			}
-		})
-	}
-	brokers.Wait()
 	if !responded {
 		return Listing{}, out.Err
 	}
 	return out, nil
-}
-
-func (c *Client) listOn(ctx context.Context, broker int32) ([]kmsg.ListGroupsResponseGroup, error) {
-	conn, err := c.acquire(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	defer c.release(broker, conn)
-	resp, err := call[*kmsg.ListGroupsResponse](ctx, conn, kmsg.NewPtrListGroupsRequest())
-	if err != nil {
-		return nil, c.observe(ctx, broker, err)
-	}
-	if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, fmt.Errorf("%s, broker %d: list groups: %w",
-			c.wire.Label(), broker, c.wire.Denied(cluster.ACLOnCluster("Describe"), err))
-	}
-	return resp.Groups, nil
 }
 
 // maxInFlight limits the pipelined requests on one connection.

@@ -2,13 +2,11 @@ package groups
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -29,50 +27,32 @@ type Transaction struct {
 	Partitions []route.Partition
 }
 
-// OpenTransactions returns the open transactions of all coordinators (KIP-664), in no particular order. If a broker
-// fails, it returns that error together with the transactions of the other brokers.
+// OpenTransactions returns the open transactions of all coordinators (KIP-664), in no particular order. If the list may be
+// incomplete, it returns an error together with the transactions that it has found.
 //
-// Brokers silently omit three kinds of transaction: those for which CheckTransactionAccess returns an error, those whose
-// partition of __transaction_state has no leader, and those whose start is not replicated in that partition yet.
-func (c *Client) OpenTransactions(ctx context.Context) ([]Transaction, error) {
-	m, err := c.metadata(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-
-	var (
-		mu      sync.Mutex
-		all     []Transaction
-		brokers errgroup.Group
-	)
-	for broker := range m.Brokers {
-		brokers.Go(func() error {
-			open, err := c.openTransactionsOn(ctx, broker)
-			if err != nil && !errors.Is(err, wire.ErrUnsupported) {
-				return fmt.Errorf("%s, broker %d: list the open transactions: %w", c.wire.Label(), broker, err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			all = append(all, open...)
-			return nil
-		})
-	}
-	err = brokers.Wait()
+// Brokers silently omit two kinds of transaction: those for which CheckTransactionAccess returns an error, and those whose
+// start is not replicated in __transaction_state yet.
+func (c *Client) OpenTransactions(ctx context.Context) (all []Transaction, err error) {
+	var mu sync.Mutex
+	_, err = c.askCoordinators(ctx, transactionCoordinators(), func(broker int32, conn *wire.Conn) error {
+		open, err := openTransactionsOn(ctx, conn)
+		if retriable(err) {
+			return fmt.Errorf("%s, broker %d: list the open transactions: %w", c.wire.Label(), broker, err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, open...)
+		return nil
+	})
 	return all, err
 }
 
-func (c *Client) openTransactionsOn(ctx context.Context, broker int32) ([]Transaction, error) {
-	conn, err := c.acquire(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	defer c.release(broker, conn)
-
+func openTransactionsOn(ctx context.Context, conn *wire.Conn) ([]Transaction, error) {
 	list := kmsg.NewPtrListTransactionsRequest()
 	list.StateFilters = []string{stateOngoing, "PrepareCommit", "PrepareAbort", "PrepareEpochFence"}
 	listed, err := listTransactions(ctx, conn, list)
 	if err != nil || len(listed) == 0 {
-		return nil, c.observe(ctx, broker, err)
+		return nil, err
 	}
 
 	describe := kmsg.NewPtrDescribeTransactionsRequest()
@@ -81,7 +61,7 @@ func (c *Client) openTransactionsOn(ctx context.Context, broker int32) ([]Transa
 	}
 	resp, err := call[*kmsg.DescribeTransactionsResponse](ctx, conn, describe)
 	if err != nil {
-		return nil, c.observe(ctx, broker, err)
+		return nil, err
 	}
 
 	var open []Transaction

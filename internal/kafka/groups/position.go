@@ -2,13 +2,7 @@ package groups
 
 import (
 	"context"
-	"errors"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // Position shows how far a group has read, and whether it is still reading. It is empty for a group that does not exist.
@@ -31,28 +25,11 @@ func (p Position) Reader(topic string) (Member, bool) {
 // Position reads the members and the offsets of a group. The principal needs Describe on the group.
 //
 // The members are read first. A consumer commits before it leaves, so the offsets of a topic without a reader are final.
-func (c *Client) Position(ctx context.Context, group string) (position Position, err error) {
-	err = c.onCoordinator(ctx, "read the members", "Describe", group, func(conn *wire.Conn) (err error) {
-		position.Members, err = c.membersOf(ctx, conn, group)
-		return err
-	})
+func (c *Client) Position(ctx context.Context, group string) (Position, error) {
+	described, err := c.DescribeGroup(ctx, group)
 	if err != nil {
-		return position, err
+		return Position{}, err
 	}
-	position.Offsets, err = c.GroupOffsets(ctx, group)
-	return position, err
-}
-
-// membersOf describes a group of an unknown type. DescribeGroups reports no members for the consumer protocol (KIP-848).
-func (c *Client) membersOf(ctx context.Context, conn *wire.Conn, group string) ([]Member, error) {
-	members := map[string][]Member{}
-	err := c.describeClassic(ctx, conn, []string{group}, members)
-	if err != nil || len(members) > 0 || conn.MaxVersion(kmsg.ConsumerGroupDescribe.Int16()) < 0 {
-		return members[group], err
-	}
-	err = c.describeConsumers(ctx, conn, []string{group}, members)
-	if errors.Is(err, kerr.UnsupportedVersion) { // the broker knows the request, but the protocol is disabled
-		return nil, nil
-	}
-	return members[group], err
+	offsets, err := c.GroupOffsets(ctx, group)
+	return Position{Members: described.Members, Offsets: offsets}, err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,12 +29,7 @@ func (c *Client) onCoordinator(ctx context.Context, action, operation, group str
 		if err != nil {
 			return err
 		}
-		conn, err := c.acquire(ctx, broker)
-		if err != nil {
-			return err
-		}
-		defer c.release(broker, conn)
-		return c.observe(ctx, broker, send(conn))
+		return c.onBroker(ctx, broker, send)
 	})
 	if err != nil {
 		return fmt.Errorf("%s of group %s: %w", action, group, err)
@@ -49,9 +43,7 @@ func awaitCoordinator(ctx context.Context, try func() error) error {
 	deadline := time.Now().Add(coordinatorWait)
 	for {
 		err := try()
-		retriable := errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.CoordinatorNotAvailable) ||
-			errors.Is(err, kerr.CoordinatorLoadInProgress)
-		if !retriable || time.Now().After(deadline) || wait.Wait(ctx) != nil {
+		if !isMoving(err) || time.Now().After(deadline) || wait.Wait(ctx) != nil {
 			return err
 		}
 	}
@@ -143,24 +135,9 @@ func (c *Client) DeleteGroup(ctx context.Context, group string) error {
 	})
 }
 
-// MemberHosts returns the host of each member of a group with the classic protocol. The principal needs Describe on it.
-func (c *Client) MemberHosts(ctx context.Context, group string) (hosts []string, err error) {
-	err = c.onCoordinator(ctx, "read the members", "Describe", group, func(conn *wire.Conn) error {
-		resp, err := call[*kmsg.DescribeGroupsResponse](ctx, conn, &kmsg.DescribeGroupsRequest{Groups: []string{group}})
-		if err != nil || len(resp.Groups) == 0 {
-			return err
-		}
-		for _, member := range resp.Groups[0].Members {
-			hosts = append(hosts, strings.TrimPrefix(member.ClientHost, "/"))
-		}
-		return c.describeError(group, resp.Groups[0].ErrorCode)
-	})
-	return hosts, err
-}
-
 // Contents shows which clients use a group. It is empty for a group that does not exist.
 type Contents struct {
-	// Joined is true if a client has ever joined the group with the classic protocol, even if it has no members now.
+	// Joined is true if a client has ever joined the group, even if it has no members now.
 	Joined  bool
 	Offsets Offsets
 }
@@ -170,21 +147,9 @@ func (c *Client) InspectGroup(ctx context.Context, group string) (contents Conte
 	if contents.Offsets, err = c.GroupOffsets(ctx, group); err != nil {
 		return contents, err
 	}
-	err = c.onCoordinator(ctx, "read the members", "Describe", group, func(conn *wire.Conn) (err error) {
-		contents.Joined, err = c.joined(ctx, conn, group)
-		return err
-	})
+	described, err := c.DescribeGroup(ctx, group)
+	contents.Joined = described.ProtocolType != "" || len(described.Members) > 0
 	return contents, err
-}
-
-// joined sends a DescribeGroups request, and returns Contents.Joined.
-func (c *Client) joined(ctx context.Context, to caller, group string) (bool, error) {
-	resp, err := call[*kmsg.DescribeGroupsResponse](ctx, to, &kmsg.DescribeGroupsRequest{Groups: []string{group}})
-	if err != nil || len(resp.Groups) == 0 {
-		return false, err
-	}
-	g := &resp.Groups[0]
-	return g.ProtocolType != "" || len(g.Members) > 0, c.describeError(group, g.ErrorCode)
 }
 
 // GroupMetadata returns the metadata strings of a group's committed offsets, by topic. It reads only partition 0 of

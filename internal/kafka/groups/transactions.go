@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // AbortTransactions aborts the open transactions of some producer IDs, and returns their transactional IDs, also with an
@@ -21,55 +23,39 @@ func (c *Client) AbortTransactions(ctx context.Context, producerIDs []int64) (ab
 	if len(producerIDs) == 0 { // an empty filter would list all transactions
 		return nil, nil
 	}
-	m, err := c.metadata(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
 	unlisted := map[int64]bool{}
 	for _, id := range producerIDs {
 		unlisted[id] = true
 	}
 
-	for broker := range m.Brokers {
-		fenced, failed := c.abortOn(ctx, broker, producerIDs, unlisted)
-		aborted = append(aborted, fenced...)
-		err = cmp.Or(err, failed)
-	}
+	var mu sync.Mutex
+	_, err = c.askCoordinators(ctx, transactionCoordinators(), func(broker int32, conn *wire.Conn) error {
+		req := kmsg.NewPtrListTransactionsRequest()
+		req.ProducerIDFilters = producerIDs
+		transactions, err := listTransactions(ctx, conn, req)
+		if err != nil {
+			return fmt.Errorf("%s, broker %d: list transactions: %w", c.wire.Label(), broker, err)
+		}
+
+		mu.Lock()
+		defer mu.Unlock()
+		for _, listed := range transactions {
+			if unlisted[listed.ProducerID] && listed.TransactionState == stateOngoing {
+				failed := c.fence(ctx, conn, listed.TransactionalID)
+				if failed == nil {
+					aborted = append(aborted, listed.TransactionalID)
+				}
+				err = cmp.Or(err, failed)
+			}
+			delete(unlisted, listed.ProducerID)
+		}
+		return err
+	})
 	for _, id := range producerIDs {
 		if err == nil && unlisted[id] {
 			err = fmt.Errorf("%s: no coordinator lists producer ID %d; either the mirror lacks the ACL Write on its "+
 				"transactional ID, or the transaction is hanging", c.wire.Label(), id)
 		}
-	}
-	return aborted, err
-}
-
-// abortOn aborts the transactions that one broker coordinates, and removes their producer IDs from unlisted.
-func (c *Client) abortOn(
-	ctx context.Context, broker int32, producerIDs []int64, unlisted map[int64]bool,
-) (aborted []string, err error) {
-	conn, err := c.acquire(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	defer c.release(broker, conn)
-
-	req := kmsg.NewPtrListTransactionsRequest()
-	req.ProducerIDFilters = producerIDs
-	transactions, err := listTransactions(ctx, conn, req)
-	if err != nil {
-		return nil, fmt.Errorf("%s, broker %d: list transactions: %w", c.wire.Label(), broker, err)
-	}
-
-	for _, listed := range transactions {
-		if unlisted[listed.ProducerID] && listed.TransactionState == stateOngoing {
-			failed := c.fence(ctx, conn, listed.TransactionalID)
-			if failed == nil {
-				aborted = append(aborted, listed.TransactionalID)
-			}
-			err = cmp.Or(err, failed)
-		}
-		delete(unlisted, listed.ProducerID)
 	}
 	return aborted, err
 }
