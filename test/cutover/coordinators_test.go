@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,8 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Regression test: only a switch asked the coordinators. After the other procedures, the marker of such a transaction shifted
@@ -76,5 +79,29 @@ func TestFailbackRemovesTheOpenGapOfARetirement(t *testing.T) {
 		require.Empty(t, m.gaps())
 		m.awaitSuccess("promote", "--reverse", "--to", "a", "--yes")
 		require.Empty(t, m.gaps())
+	})
+}
+
+// Regression test: the group of a dead coordinator was missing from the listing, so it seemed to have no members. The members
+// then lost their partitions without a commit.
+func TestSwitchWaitsUntilAGroupHasACoordinator(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m, g := w.withGateway()
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+			r.Members = []clientswitch.Member{{Group: "workers", ID: "m"}}
+		})
+		plan := m.begin(request{Kind: cutover.Promote})
+		m.awaitBlocker(plan, status.GroupKeepsPartitions)
+
+		lost := w.a.fake.Fault(kfake.Fault{Group: "workers", Err: kerr.NotCoordinator, Count: -1})
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+			r.Survey.Clients = []clientswitch.Client{{ClientID: "app", Connections: 1, Commits: []string{"workers"}}}
+		})
+		testkit.Sleep(t.Context(), 5*time.Second)
+		g.holds(clientswitch.HoldGroups)
+
+		lost.Remove()
+		g.follows(nil)
+		m.requireDone(plan)
 	})
 }

@@ -47,3 +47,15 @@ func TestVerifyOfSomeTopicsDoesNotWarnOfTheRulesOfOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestVerifyComparesTheTopicsThatAnOperatorHasAdded(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = "include: []"
+		w.a.create("orders", 1)
+		m := w.run()
+		m.awaitSuccess("topics", "add", "orders")
+		w.b.AwaitValues("orders", w.a.produce("orders", 2))
+
+		m.succeed("verify", "--config", w.configFile())
+	})
+}
