@@ -50,7 +50,7 @@ func TestVerifyOfSomeTopicsDoesNotWarnOfTheRulesOfOthers(t *testing.T) {
 
 func TestVerifyComparesTheTopicsThatAnOperatorHasAdded(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.topics = "include: []"
+		w.topics = "include: [unused]"
 		w.a.create("orders", 1)
 		m := w.run()
 		m.awaitSuccess("topics", "add", "orders")

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -67,7 +68,11 @@ func openTransactionsOn(ctx context.Context, conn *wire.Conn) ([]Transaction, er
 	var open []Transaction
 	for i := range resp.TransactionStates {
 		described := &resp.TransactionStates[i]
-		if err := kerr.ErrorForCode(described.ErrorCode); err != nil {
+		err := kerr.ErrorForCode(described.ErrorCode)
+		if errors.Is(err, kerr.NotCoordinator) { // another broker lists it, or askCoordinators notices the move
+			continue
+		}
+		if err != nil {
 			return nil, fmt.Errorf("transactional ID %.255s: %w", described.TransactionalID, err)
 		}
 		if len(described.Topics) > 0 { // otherwise the transaction has ended since it was listed
