@@ -50,12 +50,18 @@ func TestVerifyOfSomeTopicsDoesNotWarnOfTheRulesOfOthers(t *testing.T) {
 
 func TestVerifyComparesTheTopicsThatAnOperatorHasAdded(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.topics = "include: [unused]"
+		w.topics = "include: [other]"
+		w.a.create("other", 1)
 		w.a.create("orders", 1)
 		m := w.run()
 		m.awaitSuccess("topics", "add", "orders")
 		w.b.AwaitValues("orders", w.a.produce("orders", 2))
+		m.caughtUp()
 
-		m.succeed("verify", "--config", w.configFile())
+		var result verify.Result
+		printed := m.command("verify", "--config", w.configFile(), "-o", "json")
+		require.NoError(t, printed.Err())
+		require.NoError(t, json.Unmarshal([]byte(printed.Stdout), &result))
+		require.Equal(t, 2, result.Topics)
 	})
 }
