@@ -334,7 +334,7 @@ func (req Request) forces(group, topic string) bool {
 	return group == req.Force && (len(req.Topics) == 0 || slices.Contains(req.Topics, topic))
 }
 
-var errWithoutSource = errors.New("a failover does not contact the source")
+var errWithoutSource = errors.New("the failover no longer waits for the source")
 
 // SyncNow runs a round that starts after the call, and returns its result. Any earlier round has finished by then. To
 // stop syncing a topic, omit it from Mirror.Topics and call SyncNow.
