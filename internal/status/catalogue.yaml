@@ -906,6 +906,10 @@
   in:
     cutover:
       summary: the changes of topic configs and ACLs cannot be listed
+    failover:
+      summary: the topic configs and the ACLs could not be compared
+      remedy: >-
+        If they were changed on {source} in the last minutes, repeat those changes on {target}.
 - code: state_foreign_record
   condition: maintenance_needed
   severity: warning
