@@ -130,7 +130,8 @@ func (l *testEnv) failOverFrozen(ctx context.Context, c frozenCase) (took time.D
 		return 0, err
 	}
 	if c.reverse {
-		if err = causeway("promote", "--reverse", "--to", "target", "--yes"); err != nil {
+		// Only the standby has the SCRAM user of the other benchmarks.
+		if err = causeway("promote", "--reverse", "--to", "target", "--accept", "clients_locked_out", "--yes"); err != nil {
 			return 0, err
 		}
 		if err = c.addTopic(ctx, l.opts.limit); err != nil {
