@@ -249,6 +249,19 @@ func (w *world) waitsForBrokers(refused cutoverResult) bool {
 	return slices.Contains(refused.codes, "topic_settings_lost") && slices.ContainsFunc(w.sites[:], lacksBroker)
 }
 
+// expectMemberToOutlast handles a planned switch whose only fault is the loss of one broker within the command. The member's
+// session outlasts that fault, so it is no excuse for a repeated record. The caller passes the command's result to end.
+func (w *world) expectMemberToOutlast(kind string) (end func(cutoverResult)) {
+	planned := kind == promote || kind == reverse
+	applies := w.clients != nil && planned && len(w.faults) == 0 && w.postponed != nil && w.postponed[0] == "lose-broker"
+	excused := w.mayRepeat[memberClient]
+	return func(result cutoverResult) {
+		if applies && result.done {
+			w.mayRepeat[memberClient] = excused // checkSwitch then adds what the operator has accepted
+		}
+	}
+}
+
 // startWatch reports whether the step asks for the checks of property 17, and the route is healthy before the fault.
 func (w *world) startWatch(a arguments) bool {
 	if !a.is("watch") || w.racing || len(w.faults) > 0 || w.transaction != nil || w.offsets != nil || w.registryFails() {

@@ -355,6 +355,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	again := &repeatable{selection: s, kind: kind, flags: w.cutoverFlags(kind, s)}
 	command, finished := w.cutoverCommand(kind, s, accept), make(chan struct{})
 	reached := make(chan struct{})
+	endOutlast := w.expectMemberToOutlast(kind)
 	w.beforeCutover(kind)
 	switch w.phase {
 	case "":
@@ -379,6 +380,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	<-finished
 	w.logf("%s", result.output)
+	endOutlast(result)
 	w.learnAcceptedGaps()
 	if len(result.refusedWith) > 0 {
 		w.abandoned = w.abandoned[:abandonedBefore]
