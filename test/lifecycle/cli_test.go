@@ -40,6 +40,14 @@ func opposite(direction string) string {
 // commandTimeout is how long the operator waits for a command. It is far longer than every --timeout.
 const commandTimeout = 90 * time.Second
 
+// cutoverTimeout returns the --timeout of a cutover. It lets the command outlast the session of a lost broker.
+func (s scenario) cutoverTimeout() string {
+	if s.has("three-brokers") {
+		return "30s"
+	}
+	return "20s"
+}
+
 func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
 
 // secondDeployment returns the arguments that run a deployment with one topic.
@@ -399,7 +407,7 @@ func (w *world) destination(s selection) string {
 }
 
 func (w *world) repeatCommand(last *repeatable, omitsDestination bool) output {
-	args := slices.Concat(strings.Fields(last.kind), []string{"--yes", "--timeout", "20s", "--details"}, last.flags)
+	args := slices.Concat(strings.Fields(last.kind), []string{"--yes", "--timeout", w.cutoverTimeout(), "--details"}, last.flags)
 	if promotes(last.kind) && !omitsDestination {
 		args = append(args, "--to", w.destination(last.selection))
 	}
@@ -773,7 +781,7 @@ type cutoverResult struct {
 
 // cutoverArgs returns a command line. A failback writes its export to a file, unless that is "".
 func (w *world) cutoverArgs(kind string, s selection, accept []string, export string) []string {
-	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", "20s", "-o", "json", "--details"}, w.cutoverFlags(kind, s))
+	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", w.cutoverTimeout(), "-o", "json", "--details"}, w.cutoverFlags(kind, s))
 	if promotes(kind) {
 		args = append(args, "--to", w.destination(s))
 	}
