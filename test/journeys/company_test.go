@@ -16,12 +16,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/cli"
-	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 	"github.com/causeway-mirror/causeway/internal/ureplicator"
+	"github.com/causeway-mirror/causeway/test/brokers"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/registrytest"
 	"github.com/causeway-mirror/causeway/test/simulation"
@@ -32,7 +31,8 @@ import (
 type site struct {
 	*kafkatest.Site
 
-	name     string // the host name of the only broker
+	name     string           // the host name of all brokers
+	brokers  *brokers.Cluster // nil if the cluster has one broker
 	registry *registrytest.Registry
 }
 
@@ -49,7 +49,7 @@ type company struct {
 	apps          map[string]*application // by group
 }
 
-func newCompany(t *testing.T) *company {
+func newCompany(t *testing.T, threeBrokers bool) *company {
 	t.Helper()
 	c := &company{t: t, network: simulation.NewNetwork(), apps: map[string]*application{}}
 	t.Cleanup(func() { c.network.Reset("*") })
@@ -57,8 +57,8 @@ func newCompany(t *testing.T) *company {
 		Timeout:   10 * time.Second,
 		Transport: &http.Transport{DialContext: c.network.Host(simulation.Apps).Dial, DisableKeepAlives: true},
 	}
-	c.a = c.startSite("a", "127.0.1.1")
-	c.b = c.startSite("b", "127.0.1.2")
+	c.a = c.startSite("a", "127.0.1.1", threeBrokers)
+	c.b = c.startSite("b", "127.0.1.2", threeBrokers)
 	c.addOtherTeams()
 	c.otherTeams = c.describeOtherTeams()
 	c.prometheus = newPrometheus(t, c.http, readFile(t, "../../deploy/prometheus/alerts.yaml"))
@@ -66,17 +66,17 @@ func newCompany(t *testing.T) *company {
 	return c
 }
 
-func (c *company) startSite(letter, ip string) *site {
+func (c *company) startSite(letter, ip string, threeBrokers bool) *site {
 	s := &site{name: "kafka-" + letter, registry: registrytest.New(registrytest.Confluent)}
 	c.network.AddName(s.name, ip)
 	c.network.AddName("registry-"+letter, ip)
 
-	listen := func(_, _ string) (net.Listener, error) { return c.network.Listen(s.name, ip+":9092"), nil }
-	ctx := c.network.Host(s.name).Context(c.t.Context())
-	cluster, err := embedded.NewCluster(ctx, kfake.NumBrokers(1), kfake.ClusterID(s.name), kfake.ListenFn(listen))
-	require.NoError(c.t, err)
-	c.t.Cleanup(cluster.Close)
-	s.Site = kafkatest.NewSite(c.t, cluster.ListenAddrs(), kgo.Dialer(c.network.Host(simulation.Apps).Dial))
+	if threeBrokers {
+		s.brokers = c.startThreeBrokers(s.name, ip)
+	} else {
+		c.startBroker(c.network, s.name, ip+":9092")
+	}
+	s.Site = kafkatest.NewSite(c.t, []string{ip + ":9092"}, kgo.Dialer(c.network.Host(simulation.Apps).Dial))
 
 	server := &http.Server{Handler: s.registry}
 	go server.Serve(c.network.Listen(s.name, ip+":8081"))
@@ -188,9 +188,16 @@ func (c *company) perform(words []string) (output string) {
 		c.network.Set(c.siteNamed(words[1]).name, "*", simulation.Refused)
 	case is("reconnect", 1):
 		c.network.Set(c.siteNamed(words[1]).name, "*", simulation.Up)
+	case is("broker", 3):
+		c.changeBroker(words[1], c.siteNamed(words[2]), words[3])
+	case is("rolling-restart", 1):
+		c.rollingRestart(c.siteNamed(words[1]))
 	case is("create-topic", 3):
-		_, err := c.siteNamed(words[1]).Admin.CreateTopic(c.t.Context(), int32(c.number(words[3])), 1, nil, words[2])
-		require.NoError(c.t, err)
+		c.createTopic(c.siteNamed(words[1]), words[2], c.number(words[3]), defaultReplicas)
+	case is("create-topic", 4):
+		c.createTopic(c.siteNamed(words[1]), words[2], c.number(words[3]), c.number(words[4]))
+	case is("show-replicas", 2):
+		return c.showReplicas(c.siteNamed(words[1]), words[2])
 	case is("set-config", 4):
 		c.setConfig(c.siteNamed(words[1]), words[2], words[3], words[4])
 	case is("show-config", 3):

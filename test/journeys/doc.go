@@ -13,6 +13,10 @@
 //	kafka-a  clickstream, payments-archive, logs, _schemas
 //	kafka-b  inventory, logs, _schemas
 //
+// Each cluster has one broker. In a journey whose name starts with "brokers-", it has the three brokers 0, 1 and 2, on the
+// ports 9092 to 9094, with default.replication.factor=3 and min.insync.replicas=2 (see package brokers). Their faults affect
+// only Causeway, so that the steps of applications still work.
+//
 // # Steps
 //
 //	causeway ARGUMENT...                runs a command to its end
@@ -24,7 +28,10 @@
 //	sleep DURATION                      lets time pass
 //	cut-off CLUSTER                     blocks all connections from Causeway to a cluster and its registry
 //	reconnect CLUSTER                   ends that
-//	create-topic CLUSTER TOPIC COUNT    creates a topic with COUNT partitions
+//	broker ACTION CLUSTER ID            does one of these to a broker: kill, freeze, restore
+//	rolling-restart CLUSTER             stops each broker cleanly for 20 s, with 20 s between two brokers
+//	create-topic CLUSTER TOPIC COUNT    creates a topic with COUNT partitions; another number is the replication factor
+//	show-replicas CLUSTER TOPIC         prints its replication factor
 //	set-config CLUSTER TOPIC KEY VALUE  changes a topic config
 //	show-config CLUSTER TOPIC KEY       prints its value
 //	create-acl CLUSTER ACL              creates an ACL such as: allow alice read topic orders (or ord*, or *)

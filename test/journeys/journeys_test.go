@@ -25,7 +25,7 @@ func TestJourneys(t *testing.T) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			simulation.Test(t, func(t *testing.T) {
 				transcript := testkit.NewTranscript(t)
-				c := newCompany(t)
+				c := newCompany(t, strings.HasPrefix(filepath.Base(file), "brokers-"))
 				transcript.Replay(c.step)
 				require.Empty(t, c.prometheus.firingAlerts(), "these critical alerts are still firing at the end of the journey")
 			})

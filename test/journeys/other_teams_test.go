@@ -55,7 +55,7 @@ func (c *company) addOtherTeams() {
 }
 
 func (c *company) addTeam(s *site, one team) {
-	_, err := s.Admin.CreateTopic(c.t.Context(), 1, 1, map[string]*string{"retention.ms": new("-1")}, one.topic)
+	_, err := s.Admin.CreateTopic(c.t.Context(), 1, defaultReplicas, map[string]*string{"retention.ms": new("-1")}, one.topic)
 	require.NoError(c.t, err)
 	s.Produce(one.topic, s.name+"-1", s.name+"-2", s.name+"-3")
 	s.Commit(one.name, one.topic, 0, 2)
@@ -164,7 +164,7 @@ func describeSchemas(s *site, one team) (things []string) {
 
 func TestHarnessNoticesChangesForOtherTeams(t *testing.T) {
 	simulation.Test(t, func(t *testing.T) {
-		c := newCompany(t)
+		c := newCompany(t, false)
 		ctx := t.Context()
 		retention := []kadm.AlterConfig{{Name: "retention.ms", Value: new("1000")}}
 		changes := map[string]func(){
