@@ -2,7 +2,7 @@
 #   docker build -t causeway . && docker run --rm -p 8080:8080 causeway
 # `make image-buildah` replaces the stages programs and certificates with local directories, and pulls no image.
 
-FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS toolchain
+FROM --platform=$BUILDPLATFORM golang:1.27-trixie AS toolchain
 
 FROM toolchain AS build
 WORKDIR /src

@@ -39,7 +39,7 @@ func TestClockAdvancesWhileAGoroutineWaitsForAMutex(t *testing.T) {
 }
 
 func TestUnverifiedRuntimeIsRefused(t *testing.T) {
-	for _, version := range []string{"go1.25.4", "go1.27rc1", "go1.260.0", "devel go1.27-0123abc"} {
+	for _, version := range []string{"go1.26.4", "go1.28rc1", "go1.270.0", "devel go1.28-0123abc"} {
 		require.ErrorContains(t, checkGoVersion(version), howToVerify, version)
 	}
 

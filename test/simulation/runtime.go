@@ -7,7 +7,7 @@ import (
 )
 
 // verifiedGo is the version of Go whose runtime has been compared with patchRuntime.
-const verifiedGo = "go1.26"
+const verifiedGo = "go1.27"
 
 const howToVerify = `The simulated clock changes a private table of the Go runtime, and is verified only for ` + verifiedGo + `.
 To run the tests now, set GOTOOLCHAIN=` + verifiedGo + `.0. To support another version:

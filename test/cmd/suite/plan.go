@@ -107,9 +107,7 @@ func planTier(ctx context.Context, name string, patterns []string) (tier, error)
 		return planShared(packages, name == "integration"), nil
 	case "race":
 		single.packages = pathsOf(packages, needsRaceDetector)
-		// In Go 1.26, the timers of a synctest bubble share one context of the race detector, which crashes if two threads
-		// fire timers at the same time. -cpu=1 prevents that. The detector needs no parallel execution to find a race.
-		single.flags = []string{"-race", "-short", "-timeout=30m", "-cpu=1"}
+		single.flags = []string{"-race", "-short", "-timeout=30m"}
 		single.env = []string{"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=50"}
 	case "long":
 		single.packages = pathsOf(packages, func(testPackage) bool { return true })
