@@ -271,8 +271,10 @@ func (m *Manager) align(p *Pair) (err error) {
 	switch {
 	case err == nil:
 		return nil
-	case p.growErr != nil:
+	case rejected(p.growErr):
 		return status.ConfigurationInvalid.Haltf("%w; adding partitions failed: %w", err, p.growErr)
+	case p.growErr != nil: // for example, the controller is being restarted
+		return fmt.Errorf("add partitions to the target topic: %w", p.growErr)
 	}
 	return status.ConfigurationInvalid.Halt(err)
 }

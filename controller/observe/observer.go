@@ -155,7 +155,7 @@ func TargetOnly(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // ErrNotRead is the error of the source in an observation with TargetOnly.
-var ErrNotRead = errors.New("the cluster was unreachable when the failover started")
+var ErrNotRead = errors.New("the cluster has not responded in time, and is no longer read")
 
 // All reads the workers, the checkpoints and the clusters, in that order. A checkpoint beyond a log end offset is
 // therefore never the result of a race.

@@ -81,7 +81,7 @@ tests:
       - eval_time: 1m15s
         expr: *firing
         exp_samples:
-          - {labels: '{alertname="CausewayNoLeaderOrWorker",route="r",condition="process_missing"}', value: 1}
+          - {labels: '{alertname="CausewayRouteError",route="r",condition="process_missing"}', value: 1}
 
   - name: a route fails over and is then retired, while its worker still sees the source as unreachable
     interval: 1m

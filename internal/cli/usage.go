@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -138,33 +137,13 @@ func flagError(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("--%s: requires a value", e.GetFlag().Name)
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		reason := parseErrorReason(e.GetFlag().Value.Type(), e.Unwrap())
+		reason := withoutValue(e.Unwrap())
 		if e.GetFlag().Name == "output" && cmd.Flag("file") != nil {
 			reason += "; name a file with --file"
 		}
 		return config.InvalidValue("--"+e.GetFlag().Name, e.GetValue(), reason)
 	}
 	return errors.New("invalid flag syntax: write --NAME, --NAME=VALUE or -X")
-}
-
-// parseErrorReason replaces the error messages of Go's parsers with readable ones. The errors of Causeway's own value
-// types are already readable.
-func parseErrorReason(kind string, err error) string {
-	if errors.Is(err, strconv.ErrRange) {
-		return "is out of range"
-	}
-	switch kind {
-	case "int", "int32", "int64":
-		return "must be an integer"
-	case "float64":
-		return "must be a number"
-	case "bool":
-		return "must be true or false"
-	case "duration":
-		return "must be a duration such as 30s"
-	default:
-		return withoutValue(err)
-	}
 }
 
 // withoutValue returns the reason of a parse error, with the invalid value removed. Use it in messages that already

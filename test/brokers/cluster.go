@@ -70,7 +70,7 @@ type view struct {
 
 // placement decides the replicas of a topic.
 type placement struct {
-	brokers  []int32 // the brokers that were registered when the topic was created
+	brokers  []int32 // the brokers that could get a replica when the topic was created
 	replicas int
 }
 

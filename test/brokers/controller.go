@@ -116,13 +116,14 @@ func (c *connection) describeCluster(request *kmsg.DescribeClusterRequest) kmsg.
 // createTopics asks the backend for one replica, and remembers the requested number.
 func (c *connection) createTopics(request *kmsg.CreateTopicsRequest) kmsg.Response {
 	v, _ := c.look()
-	available := v.registered(allBrokers)
 	var accepted []kmsg.CreateTopicsRequestTopic
 	var rejected []kmsg.CreateTopicsResponseTopic
 	placements := map[string]placement{}
 	for _, t := range request.Topics {
+		available := v.registered(allBrokers)
 		replicas := int(t.ReplicationFactor)
-		if len(t.ReplicaAssignment) > 0 {
+		if len(t.ReplicaAssignment) > 0 { // it may name brokers that are down
+			available = allBrokers
 			replicas = len(t.ReplicaAssignment[0].Replicas)
 			t.NumPartitions = int32(len(t.ReplicaAssignment))
 		} else if replicas < 0 {

@@ -4,7 +4,8 @@
 // control plane in front of it, on the network of package simulation:
 //
 //   - Each partition has replicas on the brokers 0, 1 and 2. Its ISR has the replicas that are registered, and the first of them
-//     is the leader. Other brokers respond with NOT_LEADER_OR_FOLLOWER. CreateTopics rejects more replicas than registered brokers.
+//     is the leader. Other brokers respond with NOT_LEADER_OR_FOLLOWER. CreateTopics rejects more replicas than registered brokers,
+//     unless it has an explicit assignment. That is the behavior of the ZooKeeper mode.
 //   - Each group and each transactional ID has a coordinator. Other brokers respond with NOT_COORDINATOR, and do not list it.
 //   - A killed or frozen broker stays registered for SessionTimeout. During that time it remains the leader and the coordinator,
 //     and writes wait for it if it is in the ISR.

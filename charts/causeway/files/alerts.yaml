@@ -13,22 +13,12 @@ groups:
       # becomes an error only after 50 seconds, so the rules need no long delay of their own.
       - alert: CausewayRouteError
         expr: >-
-          max by (job, route, direction, condition) (causeway_conditions{severity="error",condition!="process_missing"}
+          max by (job, route, direction, condition) (causeway_conditions{severity="error"}
           and on (job, instance, route, direction) causeway_route_healthy)
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has the error {{ $labels.condition }}."
-          runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.condition }}"
-      # This condition has the same 50 seconds, in which processes can start, stop or take over from each other.
-      - alert: CausewayNoLeaderOrWorker
-        expr: >-
-          max by (job, route, direction, condition) (causeway_conditions{severity="error",condition="process_missing"}
-          and on (job, instance, route, direction) causeway_route_healthy)
-        for: 15s
-        labels: {severity: critical}
-        annotations:
-          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} lacks a leader or a worker."
           runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.condition }}"
       - alert: CausewayFailedOver
         expr: max by (job, route, direction, condition) (causeway_conditions{condition="failed_over"} and on (job, instance, route, direction) causeway_route_healthy)
@@ -42,7 +32,7 @@ groups:
           max by (job, route, direction, condition) (
           (causeway_conditions{severity="warning",condition!="failed_over"} or causeway_conditions{condition="cutover_in_progress"})
           and on (job, instance, route, direction) causeway_route_healthy)
-          unless on (job, route, direction) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing"}
+          unless on (job, route, direction) ALERTS{alertname="CausewayRouteError",alertstate="firing"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -53,7 +43,7 @@ groups:
         expr: >-
           min by (job, route, direction) (avg_over_time(causeway_route_healthy[5m]) and causeway_route_healthy) < 0.5
           unless on (job, route, direction)
-          ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker|CausewayFailedOver|CausewayRouteWarning",alertstate="firing"}
+          ALERTS{alertname=~"CausewayRouteError|CausewayFailedOver|CausewayRouteWarning",alertstate="firing"}
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -87,7 +77,7 @@ groups:
       - alert: CausewayRouteLagging
         expr: >-
           max by (job, route) (ALERTS{alertname="CausewayRecoveryPointHigh",alertstate="firing"})
-          unless on (job, route) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing"}
+          unless on (job, route) ALERTS{alertname="CausewayRouteError",alertstate="firing"}
         for: 2m
         labels: {severity: critical}
         annotations:

@@ -42,13 +42,6 @@ func sourceReachable(observed *observe.Observation) (found finding.Set) {
 		found.Add(reachable.In(status.CaseDegraded), describeFault(faults, &faults[max(0, cause)]))
 		return found
 	}
-
-	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
-		if group.Stale() { // see riskAfterDrain
-			found.Add(reachable.In(status.CaseDegraded), "the offsets of a group cannot be read: "+group.SourceFailure.Reason)
-			return found
-		}
-	}
 	found.Add(reachable, "")
 	return found
 }
