@@ -163,7 +163,7 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 		},
 		"pause, and other topic configs": func(t *testing.T, r *paddingRig) {
 			t.Helper()
-			r.Commands.Configure(r.topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
+			r.Commands.Configure(r.topic, route.TopicSettings{Paused: true})
 			r.await(t, 0, func(p status.Partition) bool { return p.State == status.StatePaused })
 			for key, value := range map[string]string{
 				"min.cleanable.dirty.ratio": "1.0", "min.compaction.lag.ms": "100000000", "compression.type": "gzip", "max.message.bytes": "5000",

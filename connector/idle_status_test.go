@@ -44,7 +44,7 @@ func TestIdlePartitionShowsEveryChange(t *testing.T) {
 		},
 		"pause": {
 			change: func(l *configFixture) {
-				l.connector.Commands.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
+				l.connector.Commands.Configure("orders", route.TopicSettings{Paused: true})
 			},
 			shows: has(status.PartitionPaused),
 		},

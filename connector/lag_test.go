@@ -26,9 +26,9 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 			awaitCopied(t, c, parts("orders", 1)...)
 			switch why {
 			case "limited":
-				c.Commands.Configure("orders", route.TopicSettings{Settings: route.Settings{Limits: route.Limits{RecordsPerSecond: 0.001}}})
+				c.Commands.Configure("orders", route.TopicSettings{Limits: route.Limits{RecordsPerSecond: 0.001}})
 			case "paused":
-				c.Commands.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
+				c.Commands.Configure("orders", route.TopicSettings{Paused: true})
 			default:
 				target.Close()
 			}

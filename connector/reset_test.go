@@ -99,7 +99,7 @@ func TestResetMovesTheCheckpointInANewEpoch(t *testing.T) {
 	}
 
 	// Skipped records are reported, and the records after them are copied.
-	c.Commands.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
+	c.Commands.Configure(topic, route.TopicSettings{Paused: true})
 	write(t, cl, 10, 20)
 	require.NoError(t, reset("15"))
 	require.Contains(t, eventTypes(eventLog, part), events.RangeSkipped)
@@ -134,7 +134,7 @@ func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
 	store := newFlakyStore(t)
 	part := route.Partition{Topic: topic}
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
-	c.Commands.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
+	c.Commands.Configure(topic, route.TopicSettings{Paused: true})
 	c.Assignment.Add(part)
 	require.NoError(t, c.Commands.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "latest")}))
 	at, _ := store.at(t, part)

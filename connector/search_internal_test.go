@@ -23,7 +23,7 @@ func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
 		topic, part := assignOne(t, c, nil)
 		to, err := route.ParseOffsetSpec("target")
 		require.NoError(t, err)
-		part.resume.Reset.Store(&recovery.ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
+		part.resume.Reset.Store(&recovery.ResetRequest{To: to, Result: make(chan error, 1)})
 		searching := make(chan struct{})
 		broker.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 			close(searching)

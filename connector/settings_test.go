@@ -31,7 +31,7 @@ func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 		testkit.AwaitTrue(t, func() bool { return int(stateOf(c, p).Acked) > first })
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, First: first + each, Records: each, BatchBytes: 4096})
 		require.Never(t, func() bool { return int(stateOf(c, p).Acked) == first+2*each }, 500*time.Millisecond, 50*time.Millisecond)
-		c.Commands.Configure(p.Topic, route.TopicSettings{Settings: route.Settings{Limits: route.Limits{RecordsPerSecond: 1e6}}})
+		c.Commands.Configure(p.Topic, route.TopicSettings{Limits: route.Limits{RecordsPerSecond: 1e6}})
 		caughtUp(t, c, p.Topic)
 		c.Commands.Configure(p.Topic, route.TopicSettings{})
 	}

@@ -230,7 +230,7 @@ func TestSpillWithoutLaneObeysLimitsAndPauses(t *testing.T) {
 		o.awaitSpilled(1500)
 		const atOnce = 4 << 20 // the largest fetch response
 		require.Greater(t, time.Since(started).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
-		c.Commands.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
+		c.Commands.Configure("orders", route.TopicSettings{Paused: true})
 		o.produce(100)
 		time.Sleep(5 * time.Second)
 		require.LessOrEqual(t, o.spilled(), int64(1600*outageRecord), "fetched records while paused")
@@ -480,7 +480,7 @@ func TestHaltEndsAfterPauseWithDiskOnlySpill(t *testing.T) {
 	caughtUp(t, c, "orders")
 	denied := o.deny()
 	o.awaitState(c, status.StateHalted)
-	c.Commands.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
+	c.Commands.Configure("orders", route.TopicSettings{Paused: true})
 	require.True(t, status.Has(c.Shown()[0].Conditions, status.PartitionPaused))
 	require.True(t, status.Has(c.Shown()[0].Conditions, status.ACLMissing), "a pause must not hide a halt")
 	denied.Remove()

@@ -33,7 +33,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			})
 			c.Assignment.Add(parts(topic, 1)...)
 			caughtUp(t, c, topic)
-			c.Commands.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: mode == "paused"}})
+			c.Commands.Configure(topic, route.TopicSettings{Paused: mode == "paused"})
 
 			open := k.Client(t, kgo.TransactionalID(topic), kgo.TransactionTimeout(5*time.Minute), kgo.DefaultProduceTopic(topic))
 			require.NoError(t, open.BeginTransaction())

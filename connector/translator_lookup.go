@@ -238,7 +238,8 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	case fit.Source == offsets.LogTruncated:
 		return false, untranslatable(
 			"the source was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
-			l.source.End, at.SourceOffset)
+			l.source.End, at.SourceOffset,
+		)
 	case fit.Target == offsets.LogTruncated:
 		return false, untranslatable("the target was truncated or recreated: its log ends at offset %d, "+
 			"but it had acknowledged all records before offset %d", l.target.End, at.TargetOffset)
@@ -261,7 +262,8 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	case last.ProducerID != at.ProducerID:
 		return false, untranslatable(
 			"the target was truncated or recreated: the record at offset %d was not written by this route",
-			at.TargetOffset-1)
+			at.TargetOffset-1,
+		)
 	}
 	return true, l.checkSource(ctx, last.Digest)
 }
@@ -276,7 +278,8 @@ func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
 	}
 	if at < 0 {
 		return route.NoOffset, untranslatable(
-			"the checkpoint has no target offset, and the last copied record was not found on the target")
+			"the checkpoint has no target offset, and the last copied record was not found on the target",
+		)
 	}
 	return at + 1, nil
 }

@@ -212,7 +212,8 @@ func (a *agreement) differs(key string) bool {
 func (a *agreement) conditions(excluded map[string]string) (all []status.Condition) {
 	if keys := a.config.Load().outdated(a.cluster.State()); len(keys) > 0 {
 		all = append(all, status.LeaderOutdated.OfRoute(
-			"process "+a.id+" has an earlier value of "+strings.Join(keys, ", ")))
+			"process "+a.id+" has an earlier value of "+strings.Join(keys, ", "),
+		))
 	}
 	differences := a.differences()
 	if len(differences) == 0 {

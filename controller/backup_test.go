@@ -84,7 +84,7 @@ func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 	w := &watched{fakeCluster: r.cluster}
 	term := newTerm(r.Controller, w)
 	saved := state.Snapshot{Version: state.Version, Topics: []state.Topic{
-		{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}, Off: []int32{1}, Settings: &route.TopicSettings{Settings: route.Settings{Paused: true}}},
+		{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}, Off: []int32{1}, Settings: &route.TopicSettings{Paused: true}},
 	}}
 	require.NoError(t, restore(t.Context(), term, saved))
 	require.NoError(t, restore(t.Context(), term, saved), "again")

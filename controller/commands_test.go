@@ -48,7 +48,7 @@ func TestLimitsAreSetAndRemoved(t *testing.T) {
 		require.NoError(t, term.Partitions.LimitTopic(ctx, "orders", slow))
 		require.NoError(t, term.Partitions.LimitPartition(ctx, part("orders", 1), slower))
 		require.Equal(t, route.TopicSettings{
-			Settings: route.Settings{Limits: slow}, Partitions: map[int32]route.Settings{1: {Limits: slower}},
+			Limits: slow, Partitions: map[int32]route.Settings{1: {Limits: slower}},
 		}, r.cluster.State().Settings["orders"])
 		var invalid *route.InvalidError
 		require.ErrorAs(t, term.Partitions.LimitTopic(ctx, "orders", route.Limits{RecordsPerSecond: -1}), &invalid)

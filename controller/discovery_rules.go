@@ -94,7 +94,7 @@ func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
 		return nil
 	}
 	return []selection.Problem{{
-		Entry: selection.Entry{Key: mirroredKey, Text: names[0]},
+		Key: mirroredKey, Text: names[0],
 		Reason: fmt.Sprintf("matches no include pattern but stays mirrored, "+
 			"because it may have been added manually (topics affected: %d)", len(names)),
 		Hint: "add the topic to route.topics.include to keep mirroring it, or to route.topics.exclude to stop",

@@ -132,7 +132,7 @@ func (s *Selection) check(ctx context.Context, source map[string]int32, found *d
 	var incomplete []selection.Problem
 	report := func(topic, reason, hint string) {
 		incomplete = append(incomplete, selection.Problem{
-			Entry:    selection.Entry{Key: mirroredKey, Text: topic},
+			Key: mirroredKey, Text: topic,
 			Reason:   reason,
 			Hint:     hint,
 			Blocking: true,

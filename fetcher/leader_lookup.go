@@ -182,8 +182,7 @@ func (r *router) pairAt(ctx context.Context, broker int32, index int) *pair {
 }
 
 func errName(err error) string {
-	var e *kerr.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*kerr.Error](err); ok {
 		return e.Message
 	}
 	return "UNKNOWN"

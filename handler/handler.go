@@ -98,7 +98,8 @@ func (h *Handler) validateMerged() error {
 			if !same && first.Merged {
 				errs = append(errs, &ConfigError{Key: "rules", Reason: fmt.Sprintf(
 					"topics %s and %s are merged into topic %s, so they need the same configs and replication_factor",
-					first.Source, name, target)})
+					first.Source, name, target,
+				)})
 			}
 		}
 	}

@@ -97,7 +97,7 @@ func TestSurplusMarkerShiftsOnlyTheRecordsBeforeTheNextHole(t *testing.T) {
 	r.ok(4)
 	r.take(4, 6)
 	r.ok(6)
-	require.Equal(t, Alignment{Source: 7, Target: 7, Shifted: []route.Shift{{Range: route.Range{From: 3, To: 5}}}}, r.lane.Alignment())
+	require.Equal(t, Alignment{Source: 7, Target: 7, Shifted: []route.Shift{{From: 3, To: 5}}}, r.lane.Alignment())
 	require.Zero(t, r.countEvents(events.ForeignWriter))
 	r.lane.Extent(route.LogOffsets{Start: 5, LastStable: 7, End: 7})
 	require.Empty(t, r.lane.Alignment().Shifted)
@@ -128,7 +128,7 @@ func TestRefusedMarkersDoNotStopRecordsAndAreRetried(t *testing.T) {
 	r.respond(scanned(3, 4))
 	r.takeMarkers(2)
 	r.lane.HandleMarkers(6, nil)
-	require.Equal(t, Alignment{Source: 6, Target: 6, Shifted: []route.Shift{{Range: route.Range{From: 3, To: 6}}}}, r.lane.Alignment())
+	require.Equal(t, Alignment{Source: 6, Target: 6, Shifted: []route.Shift{{From: 3, To: 6}}}, r.lane.Alignment())
 }
 
 func TestHugeHoleIsNotFilled(t *testing.T) {

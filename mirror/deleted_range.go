@@ -29,7 +29,8 @@ func (l *Lane) truncatedLocked(x route.LogOffsets, purged bool) {
 	if l.plan.On.Truncated == Halt && !report.purged {
 		f := &route.PartitionError{Class: route.SourceChanged, Code: CodeOutOfRange, LogOffsets: x, Err: fmt.Errorf( //nolint:err113 // only displayed
 			"the source deleted offsets %d to %d before they were copied, and route.on.truncated is %s; to skip them, run %s",
-			deleted.from, deleted.to-1, Halt, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "earliest"))}
+			deleted.from, deleted.to-1, Halt, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "earliest"),
+		)}
 		if !report.has(condHalted) {
 			report.truncated(deleted)
 		}

@@ -211,7 +211,8 @@ func (l *Lane) applyDivergedPolicyLocked(failure *route.PartitionError) *route.P
 			unknown := *failure
 			unknown.Err = fmt.Errorf(
 				"%w; cannot continue because the offset where the logs diverge is unknown; choose an offset with %s",
-				failure.Err, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "OFFSET"))
+				failure.Err, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "OFFSET"),
+			)
 			return &unknown
 		}
 		l.pos.requestBump(EpochBump{Cause: Diverged, At: at, Reason: failure.Error()})

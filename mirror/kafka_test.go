@@ -49,7 +49,7 @@ func (w *twins) send(id int64, epoch int16, seq int32, records int) string {
 			want = f.Code
 		}
 	}
-	w.model.produce(w.model.leader, &request{all: true, stored: stored{id: id, epoch: epoch, seq: seq, numbers: numbers(0, records)}})
+	w.model.produce(w.model.leader, &request{all: true, id: id, epoch: epoch, seq: seq, numbers: numbers(0, records)})
 	w.model.stabilize()
 
 	b := batchSpec{numbers: numbers(0, records)}.bytes()

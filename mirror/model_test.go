@@ -217,7 +217,7 @@ func (w *world) foreign() {
 		return
 	}
 	w.foreignWrites++
-	w.target.produce(w.target.leader, &request{stored: stored{id: foreignID, seq: int32(w.rng.IntN(1 << 30)), numbers: []int{-1}}})
+	w.target.produce(w.target.leader, &request{id: foreignID, seq: int32(w.rng.IntN(1 << 30)), numbers: []int{-1}})
 }
 
 // serve lets a broker process one request.

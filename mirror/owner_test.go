@@ -236,15 +236,16 @@ func (o *owner) take() *conn {
 		markers := o.lane.TakeMarkers()
 		require.Positive(o.t, markers.Count)
 		o.inFlight = append(o.inFlight, flight{})
-		o.conn.pending = append(o.conn.pending, &request{conn: o.conn, all: true, stored: stored{markers: markers}})
+		o.conn.pending = append(o.conn.pending, &request{conn: o.conn, all: true, markers: markers})
 		return opened
 	}
 	require.Len(o.t, b, n)
 	require.Equal(o.t, route.Offset(0), b.BaseOffset())
 	o.inFlight = append(o.inFlight, flight{b, bytes.Clone(b)})
-	o.conn.pending = append(o.conn.pending, &request{conn: o.conn, all: !o.v.leaderOnly, stored: stored{
+	o.conn.pending = append(o.conn.pending, &request{
+		conn: o.conn, all: !o.v.leaderOnly,
 		id: b.ProducerID(), epoch: b.ProducerEpoch(), seq: b.BaseSequence(), numbers: numbersOf(o.t, b), later: b.BaseTimestamp() - 1000,
-	}})
+	})
 	return opened
 }
 

@@ -272,7 +272,8 @@ func (k *offsetChecker) missingRecords(e *entry, base route.Offset) {
 	})
 	k.report.targetChanged(c.SourceOffset, e.next-1, messageMissingRecords, fmt.Sprintf(
 		"records were copied to the target starting at target offset %d, "+
-			"but %d of these records are now missing on the target", c.TargetOffset, lack))
+			"but %d of these records are now missing on the target", c.TargetOffset, lack,
+	))
 }
 
 // epochStart suspects duplicates after an epoch bump if the first batch of the new

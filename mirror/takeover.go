@@ -181,7 +181,8 @@ func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	c := &l.pos.checkpoint
 	err := fmt.Errorf( //nolint:err113 // only displayed
 		"the target may have lost records: it stored a new batch at offset %d, "+
-			"although it had already acknowledged all records before offset %d", base, c.TargetOffset)
+			"although it had already acknowledged all records before offset %d", base, c.TargetOffset,
+	)
 	c.LostOffsets = c.TargetOffset - base
 	l.pos.moved()
 	l.report.targetChanged(c.SourceOffset, c.SourceOffset, messageTargetLost, err.Error())
@@ -352,7 +353,8 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 		l.sourceDivergedLocked(checkpoint.SourceOffset, fmt.Errorf( //nolint:err113 // only displayed
 			"the source and target differ: the target has %d records that were copied from source offset %d onward, "+
 				"but the last copied record no longer matches the source record (leader epoch %d)",
-			machine.StoredFrom(checkpoint.Sequence), checkpoint.SourceOffset, item.epoch))
+			machine.StoredFrom(checkpoint.Sequence), checkpoint.SourceOffset, item.epoch,
+		))
 	default: // compaction has probably removed some of the copied records, so the count has skipped too far
 		l.recountLocked(last)
 	}
@@ -457,7 +459,8 @@ func (l *Lane) HandleSourceEnd(end route.Offset, leaderEpoch int32) {
 	case dense: // no offset is missing, so it was truncated
 		l.sourceDivergedLocked(end, fmt.Errorf( //nolint:err113 // only displayed
 			"the source log ends at offset %d, "+
-				"but the target has %d more records that were copied from later source offsets", end, missing))
+				"but the target has %d more records that were copied from later source offsets", end, missing,
+		))
 	default:
 		l.recountLocked(l.out.queue.tail)
 	}

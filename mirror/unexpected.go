@@ -82,7 +82,8 @@ func (u Unexpected) applyForeignWriterPolicyLocked(found *unexpectedRange) bool 
 	lane := u.lane
 	failure := &route.PartitionError{Class: route.Rejected, Code: codeForeign, Err: fmt.Errorf( //nolint:err113 // only displayed
 		"target offsets %d to %d have other records, so another producer is writing to %s",
-		found.From, found.To-1, lane.plan.Target)}
+		found.From, found.To-1, lane.plan.Target,
+	)}
 	if lane.report.begin(condForeign) {
 		lane.report.log.Emit(events.Of(lane.report.source, events.ForeignWriter, events.Warning,
 			"another producer is writing to the target partition").Range(found.source, found.source).Because(failure.Error()))

@@ -133,7 +133,8 @@ func (c Checkpoint) Validate() error {
 	if c.Foreign {
 		errs = append(errs, fmt.Errorf(
 			"checkpoint %s: cannot store a checkpoint that is marked as foreign (its offset was written by another program)",
-			c.Partition))
+			c.Partition,
+		))
 	}
 	atLeast("partition", int64(c.Partition.Partition), 0)
 	atLeast("source_offset", int64(c.SourceOffset), -1)

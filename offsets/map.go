@@ -210,7 +210,7 @@ func (c Checkpoint) Shifted(from route.Offset) (shifts []route.Shift) {
 		case joins && shifts[n-1].Inexact != run.exact:
 			shifts[n-1].To = end
 		default:
-			shifts = append(shifts, route.Shift{Range: route.Range{From: route.Offset(first), To: end}, Inexact: !run.exact})
+			shifts = append(shifts, route.Shift{From: route.Offset(first), To: end, Inexact: !run.exact})
 			joins = true
 		}
 	}

@@ -176,7 +176,8 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 	case old.ProducerID != next.ProducerID || old.ProducerEpoch != next.ProducerEpoch:
 		return Checkpoint{}, fmt.Errorf(
 			"stored checkpoint has producer ID %d and epoch %d (writer %q), but the new one has producer ID %d and epoch %d",
-			old.ProducerID, old.ProducerEpoch, old.Writer, next.ProducerID, next.ProducerEpoch)
+			old.ProducerID, old.ProducerEpoch, old.Writer, next.ProducerID, next.ProducerEpoch,
+		)
 	case old.Padding != next.Padding:
 		return Checkpoint{}, errors.New("the padding of the stored checkpoint has begun, changed or ended")
 	case next.SourceOffset < old.SourceOffset:

@@ -50,10 +50,9 @@ func classify(err error) *route.PartitionError {
 
 // classifyLinkError classifies an error that has no Kafka error code.
 func classifyLinkError(f *route.PartitionError, err error) *route.PartitionError {
-	var auth *cluster.AuthenticationError
 	f.Class = route.Ambiguous
 	f.Code = "NETWORK_EXCEPTION"
-	if errors.As(err, &auth) {
+	if _, ok := errors.AsType[*cluster.AuthenticationError](err); ok {
 		f.Class = route.Unreachable
 		f.Code = "AUTHENTICATION"
 	}

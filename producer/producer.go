@@ -146,7 +146,8 @@ func (p *Producer) checkBrokers(links []*link) {
 			since = time.Now().Add(-w)
 			unresponsive = fmt.Errorf( //nolint:err113 // never matched
 				"%s, broker %d: no response to a Produce request since %s (check the broker's load, its replicas and the network)",
-				p.client.Label(), l.broker, since.UTC().Format(time.RFC3339))
+				p.client.Label(), l.broker, since.UTC().Format(time.RFC3339),
+			)
 		}
 	}
 	p.mu.Lock()

@@ -641,7 +641,7 @@ func TestMarkersOfManyLanesShareARequestAndAConnection(t *testing.T) {
 	for i := range int32(20) {
 		s := p.Slot(route.Partition{Topic: "t", Partition: i})
 		s.link.Store(l)
-		s.Attach(&marking{ready: ready{b: make([]byte, 100)}, due: int(i % 2)})
+		s.Attach(&marking{b: make([]byte, 100), due: int(i % 2)})
 	}
 	r := l.build(nil)
 	require.Len(t, l.markers.items, 10)

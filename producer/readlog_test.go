@@ -52,7 +52,7 @@ func TestLogScanFindsLastOwnRecord(t *testing.T) {
 		first int32
 		want  offsets.RecordMark
 	}{
-		"several batches":            {known, [][]byte{append(first[:len(first):len(first)], second...)}, 3, offsets.RecordMark{Digest: digest("f"), Timestamp: 5002}},
+		"several batches":            {known, [][]byte{append(slices.Clip(first), second...)}, 3, offsets.RecordMark{Digest: digest("f"), Timestamp: 5002}},
 		"several fetches":            {known, [][]byte{first, second}, 3, offsets.RecordMark{Digest: digest("f"), Timestamp: 5002}},
 		"producer state expired":     {forgotten, [][]byte{first, second}, 3, offsets.RecordMark{Digest: digest("f"), Timestamp: 5002}},
 		"last batch not visible yet": {known, [][]byte{first}, -1, offsets.RecordMark{}},

@@ -46,7 +46,7 @@ func newRig(t *testing.T, bootstrap []string, topic string, to route.Offset) *ri
 	require.NoError(t, err)
 	t.Cleanup(kafka.Close)
 	p := route.Partition{Topic: topic}
-	r := &rig{client, kafka, padding.DefaultConfig(), padding.Task{Padding: offsets.Padding{To: to}, Source: p, Target: p}, &fakeDeps{}}
+	r := &rig{client, kafka, padding.DefaultConfig(), padding.Task{To: to, Source: p, Target: p}, &fakeDeps{}}
 	r.cfg.BatchRecords = 100
 	r.cfg.RoundBatches = 3
 	r.cfg.RetryBackoffMax = 5 * time.Millisecond

@@ -57,7 +57,8 @@ func (d *decision) bumpEpoch(ctx context.Context) error {
 		"the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
 			"is probably from an old backup: restore the newest checkpoints, or run %s",
 		d.source, d.at.ProducerEpoch, d.at.ProducerID, d.next.ProducerEpoch-1,
-		route.ResetCommand(d.cfg.Route, d.source, "target"))
+		route.ResetCommand(d.cfg.Route, d.source, "target"),
+	)
 }
 
 // overrideEpoch is like bumpEpoch, but does not halt if the stored checkpoint is out of date. It is used when the new

@@ -102,7 +102,7 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 				if row.reset != "" {
 					to, err := route.ParseOffsetSpec(row.reset)
 					require.NoError(t, err)
-					d.part.Reset.Store(&ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
+					d.part.Reset.Store(&ResetRequest{To: to, Result: make(chan error, 1)})
 				}
 				return d.decide(t.Context())
 			}
@@ -165,7 +165,7 @@ func TestOldGapDoesNotHideRecordsAtReusedOffsets(t *testing.T) {
 			if row.reset {
 				to, err := route.ParseOffsetSpec("latest")
 				require.NoError(t, err)
-				d.part.Reset.Store(&ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
+				d.part.Reset.Store(&ResetRequest{To: to, Result: make(chan error, 1)})
 			}
 			require.NoError(t, d.decide(t.Context()))
 

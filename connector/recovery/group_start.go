@@ -180,7 +180,8 @@ func (a *attempt) compareWithEarlier(ctx context.Context, parts []*newPartition)
 func (a *attempt) haltAtGroup(p *newPartition, reason string) {
 	a.markMissing(p.Source, status.ConfigurationInvalid.Haltf(
 		"%s cannot start at group %q of route.start: %s. Correct route.start, commit an offset to the group, or run %s",
-		p.Source, a.cfg.StartGroup, reason, route.ResetCommand(a.cfg.Route, p.Source, "earliest|latest|OFFSET")))
+		p.Source, a.cfg.StartGroup, reason, route.ResetCommand(a.cfg.Route, p.Source, "earliest|latest|OFFSET"),
+	))
 }
 
 // reportGroupStart emits the events for the partitions that have got their first checkpoints.

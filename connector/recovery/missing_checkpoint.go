@@ -111,7 +111,8 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 		return status.CheckpointMissing.Haltf(
 			"%w. If a deployment with another name or state still copies the topic, stop this one or exclude the topic. "+
 				"Otherwise restore the state, or copy that of another backend with `causeway state migrate`, or run %s",
-			evidence, route.ResetCommand(d.cfg.Route, d.source, "target|earliest|latest|OFFSET"))
+			evidence, route.ResetCommand(d.cfg.Route, d.source, "target|earliest|latest|OFFSET"),
+		)
 	}
 	found, err := d.seekAfterTarget(ctx)
 	if unmatched, ok := errors.AsType[*NoMatchError](err); ok {
@@ -128,7 +129,8 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 			"%w, and `--start target` does not resume it, because target partition %s has %s after the "+
 				"last mirrored record. If the topic was promoted, restore the state, or add the topic to route.topics.exclude. "+
 				"To append the source's records anyway, run %s",
-			evidence, d.target, found.followedBy, route.ResetCommand(d.cfg.Route, d.source, "target"))
+			evidence, d.target, found.followedBy, route.ResetCommand(d.cfg.Route, d.source, "target"),
+		)
 	}
 	severity := events.Info
 	reason := "the partition had no checkpoint and route.start is target"

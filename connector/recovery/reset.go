@@ -155,7 +155,8 @@ func (d *decision) locateTarget(ctx context.Context) error {
 			Target: d.target,
 			Reason: fmt.Sprintf(
 				"the record at target offset %d was written after the target had lost records, "+
-					"so resuming after it would skip the lost records", found.tail.Offset),
+					"so resuming after it would skip the lost records", found.tail.Offset,
+			),
 		}
 	}
 

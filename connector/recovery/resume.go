@@ -79,7 +79,8 @@ func (d *decision) adoptForeign(ctx context.Context) (err error) {
 	if d.at.TargetTopicID.Differs(d.pair.Target.ID) {
 		return status.TargetLostRecords.Haltf(
 			"target topic %s was recreated: its topic ID is %s, and the checkpoint has %s; %s",
-			d.target.Topic, d.pair.Target.ID, d.at.TargetTopicID, route.CopyAgainHint(d.cfg.Route, d.source.Topic))
+			d.target.Topic, d.pair.Target.ID, d.at.TargetTopicID, route.CopyAgainHint(d.cfg.Route, d.source.Topic),
+		)
 	}
 	if err := d.moveToTargetEnd(ctx); err != nil {
 		return err
@@ -120,7 +121,8 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 			status.TargetLostRecords.Haltf(
 				"target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or its name was changed "+
 					"and %s was copied to another topic before; restore the previous rules, or, %s",
-				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic, route.CopyAgainHint(d.cfg.Route, d.source.Topic)))
+				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic, route.CopyAgainHint(d.cfg.Route, d.source.Topic),
+			))
 	}
 	if d.Replaced(id) {
 		return staleTopicIDError("target", d.target.Topic, id)
@@ -165,7 +167,8 @@ func (d *decision) restartSource(ctx context.Context, key, reason string) error 
 		return d.haltWithEvent(key, events.TopicRecreated, "the source topic was recreated",
 			status.SourceTopicRecreated.Haltf(
 				"source topic %s was recreated, and route.on.recreated is %s; run %s to continue: %s",
-				d.source.Topic, mirror.Halt, route.ResetCommand(d.cfg.Route, d.source, "earliest"), reason))
+				d.source.Topic, mirror.Halt, route.ResetCommand(d.cfg.Route, d.source, "earliest"), reason,
+			))
 	}
 	first, err := d.sourceOffset(ctx, wire.AtStart)
 	if err != nil {

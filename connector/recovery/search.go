@@ -292,14 +292,16 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 	if result.ours {
 		result.evidence = fmt.Sprintf(
 			"target partition %s has records that this or another deployment has copied, up to offset %d (producer ID %d)",
-			s.to, result.tail.Offset, result.tail.ProducerID)
+			s.to, result.tail.Offset, result.tail.ProducerID,
+		)
 		return result, nil
 	}
 
 	err = s.target.Each(ctx, result.tail.Offset, result.tail.Offset+1, func(b batch.Batch) (bool, error) {
 		if logscan.HasFillerKey(b) {
 			result.evidence = fmt.Sprintf(
-				"target partition %s has filler records from an unfinished padding; delete the target topic", s.to)
+				"target partition %s has filler records from an unfinished padding; delete the target topic", s.to,
+			)
 		}
 		return false, nil
 	})
@@ -321,7 +323,8 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 	if match.Confirmed {
 		result.evidence = fmt.Sprintf(
 			"target partition %s already has copied records: the record at target offset %d equals the record at source offset %d",
-			s.to, result.tail.Offset, match.After-1)
+			s.to, result.tail.Offset, match.After-1,
+		)
 	}
 	return result, nil
 }

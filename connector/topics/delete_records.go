@@ -44,11 +44,13 @@ func (m *Manager) AllowDeleteRecords(ctx context.Context, target string) error {
 		err = m.changeTemporarily(ctx, group, target, now, compactWithDeleteRecords())
 	default:
 		return status.ConfigurationInvalid.Haltf(
-			"target topic %s rejects DeleteRecords (POLICY_VIOLATION), although its cleanup.policy is %s", target, policy)
+			"target topic %s rejects DeleteRecords (POLICY_VIOLATION), although its cleanup.policy is %s", target, policy,
+		)
 	}
 	if rejected(err) {
 		return status.ConfigurationInvalid.Haltf(
-			"compacted target topic %s rejects DeleteRecords, and its cleanup.policy cannot be changed: %w", target, err)
+			"compacted target topic %s rejects DeleteRecords, and its cleanup.policy cannot be changed: %w", target, err,
+		)
 	}
 	return err
 }

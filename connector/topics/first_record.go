@@ -119,7 +119,8 @@ func (m *Manager) hold(name, writer string, prerequisites []topicconfig.Conflict
 		"target topic %s has another writer (%s), and its %s=%s %s; mirroring starts after you run `%s`; %s",
 		name, writer, first.Key, first.Value, first.Reason,
 		topicconfig.AlterCommand(m.cfg.TargetBootstrap, name, topicconfig.Resolving(prerequisites)),
-		topicconfig.IntendedHint)
+		topicconfig.IntendedHint,
+	)
 }
 
 // raise changes the configs of a pair's target topic. If the target rejects them, waiting cannot help, and the topic starts.

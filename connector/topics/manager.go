@@ -98,7 +98,8 @@ func (m *Manager) Provision(
 			m.confirmGrowth(ctx, p.Mapping, have)
 		case have == 0 && !m.cfg.Create:
 			failed[p.Mapping.Source] = status.ConfigurationInvalid.Haltf(
-				"target topic %s: does not exist, and create-topics is false", name)
+				"target topic %s: does not exist, and create-topics is false", name,
+			)
 		case have == 0:
 			missing[name] = append(missing[name], p.Mapping.Source)
 		case m.cfg.AddPartitions: // if that fails, the topic can still start if its partition mapping allows that

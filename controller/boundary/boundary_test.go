@@ -70,7 +70,7 @@ func newOutage(seed int, source, target *testLogs) *outage {
 	t := source.t
 	p := numbered(seed)
 	random := rand.New(rand.NewPCG(uint64(seed), 1))
-	o := &outage{random: random, mirrored: map[int]bool{}, lost: map[int]bool{}, CutPartition: CutPartition{Target: p}}
+	o := &outage{random: random, mirrored: map[int]bool{}, lost: map[int]bool{}, Target: p}
 	keys := []int{0, 0, 5, 30}[random.IntN(4)]
 	committed := 1 + random.IntN(20)
 	copied := committed + random.IntN(2)*random.IntN(20)

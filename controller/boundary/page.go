@@ -70,7 +70,8 @@ func (c *Cluster) ReadGap(
 			return page, err
 		} else if all.End > log.End {
 			return page, OpenTransactionError(
-				fmt.Sprintf("%s is readable only up to offset %d, and the gap ends at offset %d", partition, log.End, to))
+				fmt.Sprintf("%s is readable only up to offset %d, and the gap ends at offset %d", partition, log.End, to),
+			)
 		}
 	}
 	// Every offset that is neither read nor skipped was removed, by retention, by compaction or with the end of the log.

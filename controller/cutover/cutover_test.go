@@ -128,8 +128,9 @@ func (*fakeRoute) All(context.Context) (map[string]lineage.Promotion, error) {
 
 func (*fakeRoute) SelectedPromoted(context.Context, bool) ([]string, error) { return nil, nil }
 
-func (*fakeRoute) Permit(string, string) error                             { return nil }
-func (*fakeRoute) Targets(context.Context) (map[string]bool, error)        { return map[string]bool{}, nil }
+func (*fakeRoute) Permit(string, string) error                      { return nil }
+func (*fakeRoute) Targets(context.Context) (map[string]bool, error) { return map[string]bool{}, nil }
+
 func (*fakeRoute) Reverse() route.ReverseState                             { return route.ReverseState{} }
 func (*fakeRoute) Unselected(map[string]observe.Topic) []string            { return nil }
 func (*fakeRoute) Paused() bool                                            { return false }
@@ -261,7 +262,7 @@ func TestNextLeaderFinishesAfterEveryWrite(t *testing.T) {
 		p := newPair(t, a, b)
 		p.writesLeft.Store(writes)
 		for _, kind := range []Kind{Promote, Undo, Promote, Failback} {
-			req := Request{Options: Options{Kind: kind}}
+			req := Request{Kind: kind}
 			plan, survived := p.lead(req)
 			if !survived {
 				plan, _ = p.lead(req)
@@ -313,7 +314,7 @@ func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T)
 			p.kill()
 		}
 	}
-	_, survived := p.lead(Request{Options: Options{Kind: Failback}})
+	_, survived := p.lead(Request{Kind: Failback})
 	require.False(t, survived)
 	p.reverse.wrote = func() {}
 	p.reverse.assigned.Store(false)
@@ -469,6 +470,6 @@ func TestRemovalOfTheReverseDirectionDoesNotDelayAFailover(t *testing.T) {
 		t.Fatal("the leader has not removed the reverse direction")
 	}
 
-	_, err = p.forward.manager.Start(ctx, Request{Options: Options{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}}})
+	_, err = p.forward.manager.Start(ctx, Request{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}})
 	require.NoError(t, err)
 }

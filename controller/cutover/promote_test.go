@@ -41,7 +41,7 @@ func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
 	current := manager.active()
 	require.NoError(t, current.gaps.Read(ctx))
 	names := []string{"bills", "orders"}
-	data := planData{Options: Options{Kind: Promote}, Topics: map[string]observe.Topic{}}
+	data := planData{Kind: Promote, Topics: map[string]observe.Topic{}}
 	promoted := map[string]*topicstate.Promotion{}
 	for _, name := range names {
 		promoted[name] = &topicstate.Promotion{Target: name, Partitions: make([]topicstate.Offsets, 1)}

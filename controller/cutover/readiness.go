@@ -118,7 +118,7 @@ func failoverConflicts(both directions) finding.Set {
 	}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(both.own.mirrored)), maps.Keys(both.own.Promoted))
 	chosen := &selected{names: names, mirrored: both.own.mirrored, both: both}
-	req := &Request{Options: Options{Kind: Failover}}
+	req := &Request{Kind: Failover}
 	by := outlines.failover().Select
 	chosen.classify(by)
 	if chosen.repeated(req, by) != nil {

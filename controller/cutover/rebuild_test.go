@@ -128,7 +128,7 @@ func (a *oldSource) dryRun(req Request) Plan {
 }
 
 func rebuildRequest(accepted ...status.Code) Request {
-	return Request{Options: Options{Kind: Failback, Rebuild: true, Accept: status.RisksOf(accepted...)}}
+	return Request{Kind: Failback, Rebuild: true, Accept: status.RisksOf(accepted...)}
 }
 
 func codesOf(findings []finding.Finding) (codes []status.Code) {
@@ -442,7 +442,7 @@ func newStandby(t *testing.T) (*oldSource, Request) {
 	p := standby.pair
 	p.a, p.b = p.b, p.a
 	p.sourceAdmin, p.targetAdmin = p.targetAdmin, p.sourceAdmin
-	return standby, Request{Options: Options{Kind: Rebuild, Accept: status.Accepted{status.RiskRecordsDeleted}}, Topics: []string{"orders"}}
+	return standby, Request{Kind: Rebuild, Accept: status.Accepted{status.RiskRecordsDeleted}, Topics: []string{"orders"}}
 }
 
 func TestRebuildOfAMirroredTopicFinishesAfterEveryWrite(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	t.Parallel()
 	saved := offsets.Documents{}
-	finished := plan.NewDone(planData{Options: Options{Kind: Retire}}, []string{"orders"})
+	finished := plan.NewDone(planData{Kind: Retire}, []string{"orders"})
 	finished.ID = "1"
-	running := plan.New(planData{Options: Options{Kind: Failback}}, []string{"orders"})
+	running := plan.New(planData{Kind: Failback}, []string{"orders"})
 	running.ID = "2"
 	running.State = planstate.Running
 	plans := plan.NewStore[planData](saved, hclog.NewNullLogger(), func() bool { return true })

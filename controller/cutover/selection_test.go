@@ -42,7 +42,7 @@ func TestRefusalsAfterAReversal(t *testing.T) {
 	defer cancel()
 
 	refusal := func(in *fakeRoute, kind Kind) finding.Finding {
-		_, err := in.manager.Start(ctx, Request{Options: Options{Kind: kind}})
+		_, err := in.manager.Start(ctx, Request{Kind: kind})
 		var refused *finding.RefusedError
 		require.ErrorAs(t, err, &refused)
 		return refused.Blockers[0]
@@ -75,7 +75,7 @@ func TestPromoteWithReverseCanBeRepeatedDuringItsLastStep(t *testing.T) {
 	defer p.start(ctx).Wait()
 	defer cancel()
 
-	req := Request{Options: Options{Kind: Promote, Reverse: true}}
+	req := Request{Kind: Promote, Reverse: true}
 	first, err := p.forward.manager.Start(ctx, req)
 	require.NoError(t, err)
 	testkit.AwaitTrue(t, p.reverse.assigned.Load)
@@ -97,7 +97,7 @@ func TestRepeatedFailoverWarnsOfTheTopicsThatItOmitsNow(t *testing.T) {
 	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
 	for _, name := range []string{"x", "y"} {
 		report, _ := p.lead(Request{
-			Options: Options{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}},
+			Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable},
 			Omitted: map[string]string{name: "unknown"},
 		})
 		omitted := slices.DeleteFunc(slices.Clone(report.Warnings), func(f finding.Finding) bool {
@@ -112,7 +112,7 @@ func TestPlanDoesNotReportItsOwnTopicAsOmitted(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
 
-	report, _ := p.lead(Request{Options: Options{Kind: Promote}, Omitted: map[string]string{"orders": "not discovered"}})
+	report, _ := p.lead(Request{Kind: Promote, Omitted: map[string]string{"orders": "not discovered"}})
 
 	require.Equal(t, []string{"orders"}, report.Topics)
 	for _, warning := range report.Warnings {
@@ -135,7 +135,7 @@ func TestRepeatedFailbackIsRetriableUntilOneProcessLeadsBothDirections(t *testin
 	require.NoError(t, err)
 
 	for _, rebuilds := range []bool{false, true} {
-		_, err = p.forward.manager.Start(t.Context(), Request{Options: Options{Kind: Failback, Rebuild: rebuilds}})
+		_, err = p.forward.manager.Start(t.Context(), Request{Kind: Failback, Rebuild: rebuilds})
 		require.ErrorIs(t, err, route.ErrNotLeader)
 	}
 }

@@ -40,7 +40,7 @@ func TestEffectOfAFactInAPlan(t *testing.T) {
 		"before the commit":     {accepting(status.InFailover, offline.Code), offline, accepted},
 		"after the commit":      {accepting(status.InFailover, offline.Code, status.StageCommitted), offline, ruling{effect: Delays}},
 		"delay without a topic": {promote, Fact{Reason: offline.Reason}, ruling{effect: Waits}},
-		"resolved":              {promote, Fact{Reason: Reason{Code: status.KnownGaps, Resolved: true}}, ruling{effect: Warns}},
+		"resolved":              {promote, Fact{Code: status.KnownGaps, Resolved: true}, ruling{effect: Warns}},
 		"no policy":             {Policy{}, keys, ruling{effect: Refuses}},
 	} {
 		require.Equal(t, test.want, test.policy.rule(&test.fact), name)
@@ -52,11 +52,11 @@ func TestRepeatedFactsAreListedOnce(t *testing.T) {
 	gap := ofOrders(Of(status.KnownGaps), "offset 1")
 	otherGap := ofOrders(gap.Reason, "offset 7")
 	delayed := ofOrders(gap.In(status.CaseTopicDelayed), gap.Detail)
-	reportedGap := Fact{Reason: Reason{Code: status.KnownGaps, OfStatus: true}, Subject: "orders-0"}
+	reportedGap := Fact{Code: status.KnownGaps, OfStatus: true, Subject: "orders-0"}
 	shifted := ofOrders(Of(status.OffsetsDiffer), "")
-	reportedShift := Fact{Reason: Reason{Code: status.OffsetsDiffer, OfStatus: true}}
+	reportedShift := Fact{Code: status.OffsetsDiffer, OfStatus: true}
 	group := func(name string, ofStatus bool) Fact {
-		return Fact{Reason: Reason{Code: status.GroupSkipsRecords, OfStatus: ofStatus}, Scope: status.ScopeGroup, Subject: name}
+		return Fact{Code: status.GroupSkipsRecords, OfStatus: ofStatus, Scope: status.ScopeGroup, Subject: name}
 	}
 
 	for name, test := range map[string]struct{ facts, want Set }{

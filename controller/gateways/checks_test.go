@@ -81,7 +81,7 @@ func TestFailoverDoesNotPromiseThatAClientContinuesWithoutItsTopic(t *testing.T)
 		Source:     &logscan.Snapshot{},
 		Target:     &logscan.Snapshot{Topics: map[string]wire.TopicMetadata{"orders": {Err: kerr.UnknownTopicOrPartition}}},
 	}
-	clients := surveyedClients(&View{}, observed, Cutover{Move: Move{Forced: true}, Policy: policyOf(Move{Forced: true}), Moves: observed.Selects})
+	clients := surveyedClients(&View{}, observed, Cutover{Forced: true, Policy: policyOf(Move{Forced: true}), Moves: observed.Selects})
 	clients.list = []clientswitch.Client{{ClientID: "producer", Produces: []string{"orders"}}}
 
 	found, moves := outcomes(clients)
@@ -124,7 +124,7 @@ func TestManyProducerIDsDisplaceNoSequenceOfAnotherTopic(t *testing.T) {
 func viewWith(clients ...clientswitch.Client) *View {
 	survey := &clientswitch.Survey{ObservedSeconds: time.Hour.Seconds(), Clients: clients}
 	return &View{
-		Record:    Record{Instances: map[string]Registration{"1": {ID: "one"}}},
+		Instances: map[string]Registration{"1": {ID: "one"}},
 		contacts:  contacts{"1": {Report: clientswitch.Report{ID: "one", Instance: "1", Survey: survey}}},
 		anySurvey: true,
 	}

@@ -215,7 +215,7 @@ func (in *Inspector) CheckFailover(
 	}
 	view.anySurvey = true // as in TimeoutPolicy.AwaitSurvey
 	failover := Cutover{
-		Move:           Move{Forced: true},
+		Forced:         true,
 		Target:         in.Target.Name,
 		Policy:         policy,
 		Moves:          moves,

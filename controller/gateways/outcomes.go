@@ -65,7 +65,7 @@ func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 	facts := clients.groupFacts()
 	counts := map[finding.Reason]int{}
 	for _, client := range clients.list {
-		one := &outcome{all: clients, groups: facts, counts: counts, Move: clientswitch.Move{Client: client, Outcome: continues}}
+		one := &outcome{all: clients, groups: facts, counts: counts, Client: client, Outcome: continues}
 		for _, entry := range clients.surveyEntries[client.Identity()] {
 			admission{one, entry}.check()
 		}

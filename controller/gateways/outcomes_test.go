@@ -45,11 +45,9 @@ func withACLs(acls ...admin.Binding) inventory.Access {
 func newEvidence() *evidence {
 	const scram = "SCRAM-SHA-256"
 	return &evidence{
-		surveyEntry: surveyEntry{
-			client: clientswitch.Client{Connections: 1, Software: "kgo 1", Mechanism: scram, User: "shop", Produces: []string{"orders"}},
-			standby: &clientswitch.Listener{
-				Versions: map[int16][2]int16{0: {0, 11}, 1: {4, 17}, 68: {0, 0}}, SASL: true, Mechanisms: []string{"PLAIN", scram}, GatewayHost: "10.0.0.1",
-			},
+		client: clientswitch.Client{Connections: 1, Software: "kgo 1", Mechanism: scram, User: "shop", Produces: []string{"orders"}},
+		standby: &clientswitch.Listener{
+			Versions: map[int16][2]int16{0: {0, 11}, 1: {4, 17}, 68: {0, 0}}, SASL: true, Mechanisms: []string{"PLAIN", scram}, GatewayHost: "10.0.0.1",
 		},
 		from:        withACLs(writeACL(nil)),
 		to:          withACLs(writeACL(nil)),

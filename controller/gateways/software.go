@@ -12,7 +12,8 @@ var (
 	// negotiatesVersions matches the libraries that choose their request versions for each connection. sarama does so from
 	// version 1.46, but it sends its own version only from 1.47. Earlier releases send "dev" or the application's version.
 	negotiatesVersions = regexp.MustCompile(
-		`^(apache-kafka-java|kgo) |^sarama v1\.(4[7-9]|[5-9]\d|\d{3})\.|^kafka-python [3-9]\.|rdkafka|^confluent-kafka-`)
+		`^(apache-kafka-java|kgo) |^sarama v1\.(4[7-9]|[5-9]\d|\d{3})\.|^kafka-python [3-9]\.|rdkafka|^confluent-kafka-`,
+	)
 	// awaitsAssignment matches the libraries whose group members do not fetch between revoking their partitions and rejoining.
 	awaitsAssignment = regexp.MustCompile(`^(apache-kafka-java|kgo|sarama) |^kafka-python [3-9]\.|rdkafka|^confluent-kafka-`)
 )

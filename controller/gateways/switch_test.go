@@ -30,7 +30,7 @@ func TestRepeatedSwitchesKeepOneSequenceForEachProducer(t *testing.T) {
 	for generation := range int32(6) {
 		// Each generation has a new producer. Both clusters issue the same IDs.
 		issued := clientswitch.MapProducerID(int64(generation/2), generation)
-		want = append(want, clientswitch.Sequence{Producer: clientswitch.Producer{ID: issued}})
+		want = append(want, clientswitch.Sequence{ID: issued})
 		for i := range want {
 			want[i].Last = generation
 			active = append(active, wire.ActiveProducer{

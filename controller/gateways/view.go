@@ -148,7 +148,7 @@ func (v *View) listed() (all []*contact) {
 		case c != nil:
 			all = append(all, c)
 		default:
-			all = append(all, &contact{Report: clientswitch.Report{ID: r.ID, Instance: instance, Address: r.Address}})
+			all = append(all, &contact{ID: r.ID, Instance: instance, Address: r.Address})
 		}
 	}
 	for instance, c := range v.contacts { // they are not stored, so that a backup can still be restored

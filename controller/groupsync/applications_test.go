@@ -36,7 +36,7 @@ func (c *fakeCluster) commitWith(group string, p route.Partition, offset route.O
 // setLog sets the log end offset of a topic with one partition on the source, and how far the route has mirrored it.
 func (r *rig) setLog(topic string, end, mirrored route.Offset) {
 	for c, end := range map[*fakeCluster]route.Offset{r.source: end, r.target: mirrored} {
-		c.topics[topic] = groups.Topic{Logs: []wire.LogOffsets{{LogOffsets: route.LogOffsets{End: end}}}}
+		c.topics[topic] = groups.Topic{Logs: []wire.LogOffsets{{End: end}}}
 	}
 	var b offsets.MapBuilder
 	b.Add(0, 0, int64(mirrored))
@@ -284,7 +284,7 @@ func twoSites(t *testing.T) (there, back *rig) {
 	for _, r := range []*rig{there, back} {
 		r.mirrored(0, 100, 0, 100)
 		r.topic.Target = r.source.id + ".orders"
-		r.target.topics[r.topic.Target] = groups.Topic{ID: r.target.topics["orders"].ID, Logs: []wire.LogOffsets{{LogOffsets: route.LogOffsets{End: 100}}}}
+		r.target.topics[r.topic.Target] = groups.Topic{ID: r.target.topics["orders"].ID, Logs: []wire.LogOffsets{{End: 100}}}
 		hops, _ := lineage.Format([]lineage.Hop{{Route: "back", Cluster: r.source.id, Topic: "orders"}}, lineage.MaxBytes)
 		r.target.offsets[lineage.Group("back")] = groups.Offsets{{Topic: r.topic.Target}: {Metadata: hops}}
 	}

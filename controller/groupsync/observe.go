@@ -80,7 +80,8 @@ func (r *round) observe(result *Status) {
 	if r.syncRecordsDenied != nil {
 		conditions = append(conditions,
 			status.GroupSyncFailed.OfRoute(
-				"the next leader cannot recognize the synced offsets: "+r.syncRecordsDenied.Error()))
+				"the next leader cannot recognize the synced offsets: "+r.syncRecordsDenied.Error(),
+			))
 	}
 	if term.purgeErr != nil {
 		conditions = append(conditions, status.CopiesNotPurged.OfRoute(term.purgeErr.Error()))

@@ -124,7 +124,8 @@ func (r *round) checkLogs(partition route.Partition, part *sourcePartition) Resu
 	case r.mayHaveOtherSources(part):
 		return resultOf(TargetUnavailable, fmt.Sprintf(
 			"cannot check whether another route writes to target topic %s: the groups %s* on the target cannot be read",
-			part.target.Topic, lineage.GroupPrefix))
+			part.target.Topic, lineage.GroupPrefix,
+		))
 	}
 
 	// The source's topic ID is left out. An offset that was committed before the source topic was deleted or recreated
@@ -138,11 +139,13 @@ func (r *round) checkLogs(partition route.Partition, part *sourcePartition) Resu
 	case fit.Target == offsets.LogTruncated:
 		return resultOf(LogChanged, fmt.Sprintf(
 			"target partition %s was truncated: its log ends at offset %d, and the checkpoint is at %d",
-			part.target, part.targetLog.End, checkpoint.TargetOffset))
+			part.target, part.targetLog.End, checkpoint.TargetOffset,
+		))
 	case fit.Source == offsets.LogTruncated:
 		return resultOf(LogChanged, fmt.Sprintf(
 			"source partition %s was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
-			partition, sourceLog.End, checkpoint.SourceOffset))
+			partition, sourceLog.End, checkpoint.SourceOffset,
+		))
 	}
 	return Result{}
 }

@@ -25,7 +25,8 @@ import (
 var (
 	connectName = regexp.MustCompile(`(?i)connect|config|offset|status`)
 	configKey   = regexp.MustCompile(
-		`^(session-key|task-.+-\d+|(connector|commit|target-state|tasks-fencing|restart-connector|logger-cluster)-.+)$`)
+		`^(session-key|task-.+-\d+|(connector|commit|target-state|tasks-fencing|restart-connector|logger-cluster)-.+)$`,
+	)
 	offsetsKey = regexp.MustCompile(`^\["[^"]+",(\{|null)`)
 	statusKey  = regexp.MustCompile(`^status-(connector|task|topic)-`)
 	// activeTopic matches the key with which a worker records that a connector uses a topic (KIP-558).
@@ -254,7 +255,8 @@ func (j *Job) ConnectorsAhead(
 	}
 	if err != nil && (len(state.roles) > 0 || errclass.Of(err) != errclass.Authorization || hasConnect) {
 		found = append(found, status.ConnectorAhead.OfRoute(
-			"the offsets of the source connectors, if there are any, were not checked: "+err.Error()))
+			"the offsets of the source connectors, if there are any, were not checked: "+err.Error(),
+		))
 	}
 	return found
 }

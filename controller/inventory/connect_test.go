@@ -76,7 +76,7 @@ func TestConnectClusterIsListedIfItUsesAMirroredTopic(t *testing.T) {
 		{[]string{"c-configs", "c-offsets", "c-status", "lines"}, []status.Code{status.ConnectCluster, status.OutputsNotMirrored}},
 		{[]string{"c-configs", "c-offsets", "c-status", "lines", "rows"}, []status.Code{status.ConnectCluster}},
 	} {
-		r := &reader{Deps: j.deps, facts: facts{topics: sameNames(row.mirrored...), groups: map[string]group{}}}
+		r := &reader{Deps: j.deps, topics: sameNames(row.mirrored...), groups: map[string]group{}}
 		r.readConnectClusters(t.Context(), []string{"workers"})
 		var codes []status.Code
 		for _, c := range uncoveredGroups(r.groups, j.cfg.Groups) {

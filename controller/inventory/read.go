@@ -79,14 +79,12 @@ type reader struct {
 
 func read(ctx context.Context, deps Deps, topics []metasync.Topic) (*facts, error) {
 	reading := &reader{
-		Deps: deps,
-		facts: facts{
-			topics:    topics,
-			groups:    map[string]group{},
-			unread:    map[string]error{},
-			principal: deps.Source.Config.Identity().Principal,
-			clientID:  deps.Source.Config.EffectiveClientID(),
-		},
+		Deps:      deps,
+		topics:    topics,
+		groups:    map[string]group{},
+		unread:    map[string]error{},
+		principal: deps.Source.Config.Identity().Principal,
+		clientID:  deps.Source.Config.EffectiveClientID(),
 	}
 	parts := []func(context.Context){
 		reading.readGroups, reading.readFence, reading.readConfigs, reading.readACLs, reading.readForecast,

@@ -16,7 +16,7 @@ func TestFirstCopyMustBeFasterThanTheLowestTombstoneRetention(t *testing.T) {
 		states := newTerm(&Deps{}, nil).partitions
 		states.results = map[string]result{}
 		p := route.Partition{Topic: "users"}
-		risk := keyRisk{Continuity: route.Continuity{BeganMs: 1, Equal: true}}
+		risk := keyRisk{BeganMs: 1, Equal: true}
 		round := func(retention time.Duration) (known bool) {
 			states.policies.set(p.Topic, policy{readAt: time.Now(), tombstoneRetention: retention})
 			return states.trackLocked(p, &reading{risk: risk, source: sample{end: 9, at: time.Now(), retention: retention}})

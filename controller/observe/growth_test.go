@@ -15,7 +15,7 @@ func TestRebuiltTopicDoesNotCountAsGrowing(t *testing.T) {
 	orders := route.Partition{Topic: "orders"}
 	var growth Growth
 	grows := func(end route.Offset) bool {
-		log := wire.LogOffsets{LogOffsets: route.LogOffsets{End: end}}
+		log := wire.LogOffsets{End: end}
 		source := &logscan.Snapshot{Offsets: map[route.Partition]wire.LogOffsets{orders: log}}
 		growing, _ := growth.Track(&Observation{Partitions: []route.Partition{orders}, Source: source}, time.Now(), time.Hour)
 		return growing[orders]

@@ -140,7 +140,8 @@ func TestLocalWorkerIsReadWithoutAPoll(t *testing.T) {
 func TestRatesComeFromWorkerReports(t *testing.T) {
 	report := reportOf(
 		status.Partition{Topic: "orders", Partition: 0, BytesPerSecond: 10, RecordsPerSecond: 1},
-		status.Partition{Topic: "orders", Partition: 1, BytesPerSecond: 20, RecordsPerSecond: 2})
+		status.Partition{Topic: "orders", Partition: 1, BytesPerSecond: 20, RecordsPerSecond: 2},
+	)
 	good := reporting(report)
 	bad := failing()
 	c := pollerOf(workers{"w1": good, "w2": bad})

@@ -96,7 +96,8 @@ func (s *Syncer) Preview(ctx context.Context, move companion.Move) companion.Out
 	}
 
 	outcome.Changes = append(outcome.Changes, fmt.Sprintf(
-		"copy new schemas of these topics to the schema registry of %s, which then continues with higher IDs", s.source.Cluster))
+		"copy new schemas of these topics to the schema registry of %s, which then continues with higher IDs", s.source.Cluster,
+	))
 	outcome.Warnings = slices.Concat(outcome.Warnings, s.lostSchemas(ctx, move.Topics), s.unsafeSchemas(ctx, move.Topics))
 	return outcome
 }

@@ -103,7 +103,7 @@ func (s samples) byContext(contexts []*snapshot) []samples {
 		ambiguous := divide(found.Ambiguous, len(contexts), func(id int32) []int { return owners(topic, id) })
 		for i := range contexts {
 			if len(certain[i])+len(ambiguous[i]) > 0 {
-				divided[i][topic] = sample.Topic{IDs: sample.IDs{Certain: certain[i], Ambiguous: ambiguous[i]}, Partial: found.Partial}
+				divided[i][topic] = sample.Topic{Certain: certain[i], Ambiguous: ambiguous[i], Partial: found.Partial}
 			}
 		}
 	}

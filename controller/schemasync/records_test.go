@@ -229,10 +229,10 @@ func TestSourceRegistryThatKnowsNoSampledIDIsReported(t *testing.T) {
 	a := newRegistry(t, "a", registrytest.Confluent)
 	a.add("other-value", "Other")
 	d := mirror(t, a, newRegistry(t, "b", registrytest.Confluent))
-	d.records.set("orders", sample.Topic{Sampled: true, IDs: sample.IDs{Certain: []int32{timestamp}}})
+	d.records.set("orders", sample.Topic{Sampled: true, Certain: []int32{timestamp}})
 	require.Empty(t, d.round())
 
-	d.records.set("orders", sample.Topic{Sampled: true, IDs: sample.IDs{Certain: []int32{7}}})
+	d.records.set("orders", sample.Topic{Sampled: true, Certain: []int32{7}})
 	require.Equal(t, codes(status.WrongSourceRegistry), d.round())
 
 	a.add("orders-value", "Order") // the URL is right, so ID 7 is other data

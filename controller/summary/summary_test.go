@@ -84,7 +84,7 @@ func (c company) down() *status.Route {
 // plan returns a cutover between reachable clusters that finds nothing.
 func (c company) plan(kind cutover.Kind, state planstate.State) *cutover.Plan {
 	plan := &cutover.Plan{
-		Options: cutover.Options{Kind: kind}, State: state, Source: "sjc1", Target: "dca1",
+		Kind: kind, State: state, Source: "sjc1", Target: "dca1",
 		Steps:  []planstate.Step{{Description: "Sync the groups", State: state}},
 		Totals: cutover.Totals{Topics: c.topics, Partitions: c.topics * c.partitionsEach, RecoveryPoint: now().Add(-41 * time.Second)},
 	}
@@ -229,7 +229,7 @@ func (c company) examplesOfPlans() []example {
 			p.Totals.NotCounted = []string{"any differences that compaction has hidden", "any filtered records"}
 			p.Gateways = []string{"a", "b"}
 			p.Clients = slices.Repeat([]clientswitch.Move{{Outcome: "continues"}}, c.groups)
-			p.Clients[1] = clientswitch.Move{Client: clientswitch.Client{ClientID: "shop"}, Outcome: "needs_restart"}
+			p.Clients[1] = clientswitch.Move{ClientID: "shop", Outcome: "needs_restart"}
 			p.ClientsPausedSeconds = 1.25
 		})},
 		{"failback, dry run", ofPlan(c.rebuilding(cutover.Failback, planned))},

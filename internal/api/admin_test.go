@@ -16,12 +16,12 @@ func TestWorkerStateAndReason(t *testing.T) {
 		worker        controller.Load
 		state, reason string
 	}{
-		{controller.Load{Worker: coordination.Worker{Live: true}}, WorkerActive, ""},
-		{controller.Load{Worker: coordination.Worker{Live: true}, Spare: true}, WorkerStandby, ""},
-		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Spare: true}, WorkerDraining, ""},
-		{controller.Load{Worker: coordination.Worker{Live: true}, Silent: 20 * time.Second}, WorkerSilent, "20s"},
-		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Silent: 20 * time.Second}, WorkerDraining, "20s"},
-		{controller.Load{Worker: coordination.Worker{Draining: true}}, WorkerGone, ""},
+		{controller.Load{Live: true}, WorkerActive, ""},
+		{controller.Load{Live: true, Spare: true}, WorkerStandby, ""},
+		{controller.Load{Live: true, Draining: true, Spare: true}, WorkerDraining, ""},
+		{controller.Load{Live: true, Silent: 20 * time.Second}, WorkerSilent, "20s"},
+		{controller.Load{Live: true, Draining: true, Silent: 20 * time.Second}, WorkerDraining, "20s"},
+		{controller.Load{Draining: true}, WorkerGone, ""},
 	} {
 		got := workerOf(row.worker)
 		require.Equal(t, row.state, got.State)

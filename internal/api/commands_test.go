@@ -34,7 +34,7 @@ func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to route.Offs
 }
 
 func (f *fakeOperator) RetryDeadLetters(_ context.Context, topic string) (DeadLetters, error) {
-	return DeadLetters{Topic: topic, Result: deadletter.Result{Replayed: 2}}, f.record("letters %s", topic)
+	return DeadLetters{Topic: topic, Replayed: 2}, f.record("letters %s", topic)
 }
 
 func (f *fakeOperator) DeadLetters(_ context.Context, topic string) ([]deadletter.Letter, error) {

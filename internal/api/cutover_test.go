@@ -31,14 +31,12 @@ func samplePlan() cutover.Plan {
 	now, findings := time.Now(), []finding.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records"), Effect: finding.Waits}}
 	return cutover.Plan{
 		ID: "p1", State: planstate.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{}, Gateways: []string{"g"},
-		Options: cutover.Options{Kind: cutover.Failback, Accept: status.Accepted{status.RiskRecordsLost}, Reverse: true, Rebuild: true},
-		Topics:  []string{"orders"}, Steps: []planstate.Step{{State: planstate.Done, Finished: now}}, Blockers: findings, Warnings: findings,
-		Report: cutover.Report{
-			Clients:    []clientswitch.Move{{Outcome: "rejoins", Client: clientswitch.Client{Members: []clientswitch.Member{{}}}}},
-			Changes:    []cutover.Difference{{Kind: "acls"}},
-			Partitions: []cutover.Partition{{Topic: "orders", SourceEnd: -1, Missing: -1}},
-			Groups:     []cutover.Group{{State: "earlier", Partitions: []cutover.GroupPartition{{State: "earlier", Reason: "thinned"}}}},
-		},
+		Kind: cutover.Failback, Accept: status.Accepted{status.RiskRecordsLost}, Reverse: true, Rebuild: true,
+		Topics: []string{"orders"}, Steps: []planstate.Step{{State: planstate.Done, Finished: now}}, Blockers: findings, Warnings: findings,
+		Clients:    []clientswitch.Move{{Outcome: "rejoins", Members: []clientswitch.Member{{}}}},
+		Changes:    []cutover.Difference{{Kind: "acls"}},
+		Partitions: []cutover.Partition{{Topic: "orders", SourceEnd: -1, Missing: -1}},
+		Groups:     []cutover.Group{{State: "earlier", Partitions: []cutover.GroupPartition{{State: "earlier", Reason: "thinned"}}}},
 	}
 }
 
@@ -149,8 +147,10 @@ func TestCommandsNameTheRouteOnlyIfThereMayBeOthers(t *testing.T) {
 	routes.problem = errors.New("the stored routes are unreadable")
 	require.Equal(t, blocker.Commands[0], command())
 
-	other := HostedRoute{Listed: true}
-	other.Name = "other"
+	other := HostedRoute{
+		Listed: true,
+		Name:   "other",
+	}
 	routes.problem = nil
 	routes.hosted = append(routes.hosted, other)
 	require.Equal(t, blocker.Commands[0], command())

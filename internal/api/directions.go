@@ -112,21 +112,19 @@ func (p directionPair) getWithin(
 func (p directionPair) repeat(ctx context.Context, direction *HostedRoute) *recordedResponse {
 	p.ex.isCommand = false // each direction emits its own event
 	r := p.ex.request.Clone(ctx)
-	if !p.ex.op.handler.inputs.hasBody {
-		return p.subrequest(direction, r)
+	if p.ex.op.handler.inputs.hasBody {
+		// The copy must not share a reader with the original, because a transport may still read it after the response.
+		r.Body = peekBody(p.ex.request, p.ex.op, func(body io.Reader) io.ReadCloser {
+			text, _ := io.ReadAll(body) // the handler rejects truncated JSON
+			return io.NopCloser(bytes.NewReader(text))
+		})
 	}
-
-	// The copy must not share a reader with the original, because a transport may still read it after the response.
-	r.Body = peekBody(p.ex.request, p.ex.op, func(body io.Reader) io.ReadCloser {
-		text, _ := io.ReadAll(body) // the handler rejects truncated JSON
-		return io.NopCloser(bytes.NewReader(text))
-	})
-	return p.subrequest(direction, r)
+	return p.subrequest(direction, r) //nolint:contextcheck // r has the context
 }
 
 func (p directionPair) subrequest(direction *HostedRoute, r *http.Request) *recordedResponse {
 	server := p.ex.server
-	response := &recordedResponse{headerRecorder: headerRecorder{header: http.Header{}}, direction: direction}
+	response := &recordedResponse{header: http.Header{}, direction: direction}
 	sub := server.newExchange(response, r)
 	sub.caller = p.ex.caller
 	sub.reader = p.ex.reader

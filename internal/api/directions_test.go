@@ -87,7 +87,7 @@ func newSplitRoute(t *testing.T, others map[route.Direction]Leadership) *splitRo
 		admin := directionAdmin{direction: spec.Direction, commands: s.commands}
 		deps.Leadership = cmp.Or[Leadership](others[spec.Direction], leader{admin})
 		routes.hosted = append(routes.hosted,
-			HostedRoute{Entry: route.Entry{Spec: spec}, Listed: true, HasOpposite: true, Server: s.ForRoute(deps)})
+			HostedRoute{Spec: spec, Listed: true, HasOpposite: true, Server: s.ForRoute(deps)})
 	}
 	return s
 }

@@ -19,7 +19,7 @@ func (fakeGroups) Status() (*groupsync.Status, error) {
 		Group: "billing", Result: skipped, Topics: []string{"audit", "orders"}, PartitionCount: 2, ExactCount: 1, LastSync: now,
 		Partitions: []groupsync.Partition{
 			{Topic: "audit", SourceOffset: 3, TargetPartition: -1, TargetOffset: -1, Result: skipped},
-			{Topic: "orders", SourceOffset: 7, TargetTopic: "orders", TargetOffset: 5, Result: groupsync.Result{State: groupsync.Exact}, LastSync: now},
+			{Topic: "orders", SourceOffset: 7, TargetTopic: "orders", TargetOffset: 5, State: groupsync.Exact, LastSync: now},
 		},
 	}}}, nil
 }

@@ -118,7 +118,7 @@ func TestUnknownLagIsGapInHistory(t *testing.T) {
 	s := newServer(t, DefaultConfig(), RouteDeps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
 	m.set()
 	for _, lag := range []int64{3, -1, 0} {
-		routeOf(s).history.add(time.Now(), &status.Route{Totals: status.Totals{LagRecords: lag, RecoveryPointSeconds: float64(lag)}},
+		routeOf(s).history.add(time.Now(), &status.Route{LagRecords: lag, RecoveryPointSeconds: float64(lag)},
 			[]Topic{{Topic: "a", LagRecords: lag, LagSeconds: float64(min(lag, 0)), RecordsPerSecond: 1}, {Topic: "b", LagRecords: lag, LagSeconds: 2}})
 	}
 	for query, want := range map[string][]float64{

@@ -107,7 +107,7 @@ func (f fakeAdmin) LimitPartition(context.Context, route.Partition, route.Limits
 }
 
 func (f fakeAdmin) RetryDeadLetters(_ context.Context, topic string) (DeadLetters, error) {
-	return DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Result: deadletter.Result{Replayed: 3, Rejected: 1}}, f.err
+	return DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Replayed: 3, Rejected: 1}, f.err
 }
 
 func (f fakeAdmin) DeadLetters(_ context.Context, topic string) ([]deadletter.Letter, error) {
@@ -120,8 +120,8 @@ func (f fakeAdmin) PausePartition(context.Context, route.Partition, bool) error 
 func (f fakeAdmin) Rebalance(context.Context) (int, error)                      { return 0, f.err }
 func (fakeAdmin) Loads() []controller.Load {
 	return []controller.Load{
-		{Worker: coordination.Worker{ID: "w1", Live: true}, Partitions: []route.Partition{{Topic: "orders"}}, Rate: controller.Rate{Bytes: 1.5, Messages: 2}},
-		{Worker: coordination.Worker{ID: "w2"}},
+		{ID: "w1", Live: true, Partitions: []route.Partition{{Topic: "orders"}}, Rate: controller.Rate{Bytes: 1.5, Messages: 2}},
+		{ID: "w2"},
 	}
 }
 

@@ -149,7 +149,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = srv.Close() // a client that stops reading must not block the shutdown
 	}
-	<-served
+	_ = <-served // always http.ErrServerClosed
 	return err
 }
 

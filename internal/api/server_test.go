@@ -109,7 +109,7 @@ func newServer(t *testing.T, cfg Config, deps RouteDeps) *Server {
 	deps.Registry = prometheus.NewRegistry()
 	spec := route.Spec{Name: deps.Identity.Route.ID().Name, Source: "a", Target: "b"}
 	routes.hosted = []HostedRoute{{
-		Entry: route.Entry{Spec: spec, Origin: route.OriginFile}, Listed: true, Server: s.ForRoute(deps),
+		Spec: spec, Origin: route.OriginFile, Listed: true, Server: s.ForRoute(deps),
 	}}
 	return s
 }

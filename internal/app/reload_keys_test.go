@@ -159,7 +159,7 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 			func(_ *liveMirror, f *config.File) { f.Route.Readiness.Ignore = []string{"group_not_selected:aud.*"} },
 			func(m *liveMirror) bool {
 				require.NoError(m.t, m.Route.source.Groups.CommitGroup(m.t.Context(), "audit", groups.Offsets{{Topic: "orders"}: {}}, false))
-				dryRun := cutover.Request{Options: cutover.Options{Kind: cutover.Promote}, DryRun: true}
+				dryRun := cutover.Request{Kind: cutover.Promote, DryRun: true}
 				plan, err := m.Controller.API().Cutovers.Start(m.t.Context(), dryRun)
 				return err == nil && len(plan.Blockers) == 0
 			},

@@ -114,7 +114,7 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 	require.ErrorIs(t, r.Controller.Rebinder.Rebind(ctx), route.ErrInvalid)
 
 	testkit.AwaitTrue(t, func() bool {
-		_, err := r.Controller.API().Cutovers.Start(ctx, cutover.Request{Options: cutover.Options{Kind: cutover.Failover}})
+		_, err := r.Controller.API().Cutovers.Start(ctx, cutover.Request{Kind: cutover.Failover})
 		return err == nil
 	}, "the failover starts")
 	marks := func() []lineage.Promotion {

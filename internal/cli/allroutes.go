@@ -88,7 +88,7 @@ func addUnlistedDirections(list *api.RouteList) {
 		listed := &list.Routes[i]
 		if id := listed.ID().Opposite(); listed.HasOpposite && !list.Has(id) {
 			spec := route.Spec{Name: id.Name, Direction: id.Direction, Source: listed.Target, Target: listed.Source}
-			list.Routes = append(list.Routes, api.RouteInfo{Entry: route.Entry{Spec: spec}})
+			list.Routes = append(list.Routes, api.RouteInfo{Spec: spec})
 		}
 	}
 }

@@ -57,7 +57,7 @@ type fakeCutovers struct {
 
 func strandedGap(topic string, to route.Offset) gaps.Gap {
 	return gaps.Gap{
-		Gap: offsets.Gap{Kind: offsets.GapStranded, From: 40, To: to}, Topic: topic, Cluster: "a", ClusterTopic: topic, Code: status.StrandedRecords,
+		Kind: offsets.GapStranded, From: 40, To: to, Topic: topic, Cluster: "a", ClusterTopic: topic, Code: status.StrandedRecords,
 	}
 }
 
@@ -65,9 +65,9 @@ func (f *fakeCutovers) plan(r *http.Request, state planstate.State) cutover.Plan
 	p := cutover.Plan{
 		ID: "7", Options: f.options, State: state, Source: "a", Target: "b", Blockers: f.blockers, Topics: []string{"orders"},
 		Steps: []planstate.Step{{Description: "Drain", State: state}},
-		Report: cutover.Report{Partitions: []cutover.Partition{
+		Partitions: []cutover.Partition{
 			{Topic: "orders", TargetTopic: "orders", SourceOffset: 40, TargetOffset: 30, SourceEnd: 42, Missing: 2},
-		}},
+		},
 	}
 	if f.change != nil {
 		f.change(r.URL.Query().Get("direction"), &p)
@@ -352,7 +352,7 @@ func TestCutoverNeedsConfirmationOnATerminal(t *testing.T) {
 	}{{"", false, false}, {"\n", false, false}, {"no\n", false, false}, {"Y\n", false, true}, {"no\n", true, true}} {
 		f := &fakeCutovers{result: planstate.Done}
 		var shown bytes.Buffer
-		c := cutoverCommand{prompt: prompt{yes: row.yes, terminal: strings.NewReader(row.typed)}, stderr: &shown, out: "table", stdout: io.Discard}
+		c := cutoverCommand{yes: row.yes, terminal: strings.NewReader(row.typed), stderr: &shown, out: "table", stdout: io.Discard}
 		c.request.Kind = cutover.Promote
 		mirror := client.New(client.Config{URL: f.serve(t), Token: func() (string, error) { return "", nil }}, hclog.NewNullLogger())
 		t.Cleanup(mirror.Close)
@@ -510,8 +510,8 @@ func TestDryRunPrintsAFindingOnce(t *testing.T) {
 	group := status.GroupNotSelected.Of(status.ScopeGroup, "audit", "")
 	found := []finding.Finding{{Condition: group}}
 	for _, r := range []cutoverReport{
-		{Plan: cutover.Plan{State: planstate.Planned, Warnings: found}, Readiness: &cutover.Readiness{Problems: []status.Condition{group}}},
-		{Plan: cutover.Plan{State: planstate.Planned, Blockers: found}},
+		{State: planstate.Planned, Warnings: found, Readiness: &cutover.Readiness{Problems: []status.Condition{group}}},
+		{State: planstate.Planned, Blockers: found},
 	} {
 		for _, r.details = range []bool{false, true} {
 			var shown strings.Builder
@@ -544,7 +544,7 @@ func TestCutoverOutput(t *testing.T) {
 
 	withClients := &fakeCutovers{result: planstate.Done, change: func(_ string, p *cutover.Plan) {
 		p.Gateways = []string{"up:1"}
-		p.Clients = []clientswitch.Move{{Client: clientswitch.Client{ClientID: "shop"}, Outcome: "needs_restart"}}
+		p.Clients = []clientswitch.Move{{ClientID: "shop", Outcome: "needs_restart"}}
 		p.Next = "Start the clients."
 	}}
 	run(withClients, "promote --dry-run", "promote", "promote --yes --details")
@@ -560,7 +560,7 @@ func TestCutoverOutput(t *testing.T) {
 	var found finding.Set
 	found.AddGroup(finding.Of(status.GroupNotHandedOff), "queue", "")
 	found.Add(finding.Of(status.NotPromoted), "")
-	inPromote := finding.Context{Policy: finding.Policy{Procedure: status.InPromote}}
+	inPromote := finding.Context{Procedure: status.InPromote}
 	run(&fakeCutovers{refuses: true, blockers: found.List(inPromote, finding.Refuses, finding.Fails)}, "promote", "promote --yes --details")
 }
 

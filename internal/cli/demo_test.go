@@ -42,7 +42,8 @@ func TestEndlessDemoRejectsResetsAndEndsCleanly(t *testing.T) {
 	// Each reason is printed once.
 	newTranscript(t, at).run(
 		"partitions reset --yes --topic orders --partition 0 --to earliest",
-		`offsets import --yes 'file:{"v":1,"offsets":[{"topic":"orders","offset":0},{"topic":"orders","partition":1,"offset":0}]}'`)
+		`offsets import --yes 'file:{"v":1,"offsets":[{"topic":"orders","offset":0},{"topic":"orders","partition":1,"offset":0}]}'`,
+	)
 	exits(t, exitOK, "wait --timeout 2m", at)
 	p.end(t)
 }

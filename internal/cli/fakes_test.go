@@ -98,7 +98,7 @@ func (*fakeOperator) RetryDeadLetters(_ context.Context, topic string) (api.Dead
 	if topic != "orders" {
 		return api.DeadLetters{}, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", route.ErrNotFound, topic)
 	}
-	return api.DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Result: deadletter.Result{Replayed: 3, Rejected: 1}}, nil
+	return api.DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Replayed: 3, Rejected: 1}, nil
 }
 
 func (*fakeOperator) DeadLetters(_ context.Context, topic string) ([]deadletter.Letter, error) {
@@ -221,7 +221,7 @@ func (f *fakeCluster) Loads() []controller.Load {
 	for _, id := range slices.Sorted(maps.Keys(f.drained)) {
 		p := route.Partition{Topic: "orders", Partition: int32(len(out))}
 		out = append(out, controller.Load{
-			Worker: coordination.Worker{ID: id, Live: true, Draining: f.drained[id]}, Partitions: []route.Partition{p},
+			ID: id, Live: true, Draining: f.drained[id], Partitions: []route.Partition{p},
 			Rate: controller.Rate{Bytes: 2e6, Messages: 1500},
 		})
 	}

@@ -65,7 +65,7 @@ func TestPauseLimitAndRetryCommands(t *testing.T) {
 		line string
 		want route.TopicSettings
 	}{
-		{"topics pause orders", route.TopicSettings{Settings: route.Settings{Paused: true}}},
+		{"topics pause orders", route.TopicSettings{Paused: true}},
 		{"topics resume orders", route.TopicSettings{}},
 		{"topics limit orders --records-per-second 5000", limited(route.Limits{RecordsPerSecond: 5000})},
 		{"topics limit orders --bytes-per-second 10MiB --records-per-second 20", limited(route.Limits{RecordsPerSecond: 20, BytesPerSecond: 10 << 20})},
@@ -84,7 +84,7 @@ func TestPauseLimitAndRetryCommands(t *testing.T) {
 }
 
 func limited(l route.Limits) route.TopicSettings {
-	return route.TopicSettings{Settings: route.Settings{Limits: l}}
+	return route.TopicSettings{Limits: l}
 }
 
 // partitionSettings returns topic settings in which only partition 3 has settings.
@@ -159,7 +159,8 @@ func TestStandbyForwardsToLeader(t *testing.T) {
 	standby := serve(t, apiOf(t, "controller", leadership{leader: leader}, guarded))
 
 	newTranscript(t, "--api", standby).run(
-		"topics add audit", "topics add audit --token-file "+file, "topics remove --yes orders --token-file "+file)
+		"topics add audit", "topics add audit --token-file "+file, "topics remove --yes orders --token-file "+file,
+	)
 	require.Equal(t, map[string]int32{"audit": 3}, fleet.topics)
 }
 

@@ -179,5 +179,6 @@ offsets: {dir: %q}`, embedded(t, "orders", "payments").ListenAddrs()[0], embedde
 	require.Contains(t, one, "payments")
 	require.NotContains(t, one, "orders")
 	newTranscript(t, file).run(
-		"config show --route typo", "sync plan --offline --route typo", "sync plan --offline", "sync plan --offline --route a-b")
+		"config show --route typo", "sync plan --offline --route typo", "sync plan --offline", "sync plan --offline --route a-b",
+	)
 }

@@ -76,7 +76,7 @@ func planOffline(
 	var selected api.RouteList
 	for _, spec := range file.RouteSpecs() {
 		if apiClient.Route == "" || apiClient.Route == spec.Name {
-			selected.Routes = append(selected.Routes, api.RouteInfo{Entry: route.Entry{Spec: spec}})
+			selected.Routes = append(selected.Routes, api.RouteInfo{Spec: spec})
 		}
 	}
 

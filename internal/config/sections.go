@@ -259,7 +259,8 @@ func (w *Worker) CheckMemory(routes int) error {
 	}
 	return InvalidValue("worker.memory", w.Memory.String(), fmt.Sprintf(
 		"is too small for %d routes, because each route needs %dMiB; raise it to at least %dMiB in every process, or remove a route",
-		routes, memoryPerRoute>>20, needed>>20))
+		routes, memoryPerRoute>>20, needed>>20,
+	))
 }
 
 // Spill configures the buffering of batches on disk while the target is unavailable.

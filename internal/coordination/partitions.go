@@ -78,13 +78,7 @@ func (ps *partitions) plan(s *snapshot, mayStart bool) (plan []transition) {
 				to = ""
 			}
 			part := route.Partition{Topic: name, Partition: n}
-			if start := to == Online; start != (own.claim != nil) {
-				own.claim = nil
-				if start {
-					own.claim = &claim{partition: part}
-				}
-				backoff.Wake(ps.unreported)
-			}
+			ps.setClaimLocked(own, part, to == Online)
 			if to != "" && (own.claim == nil || own.claim.confirmed) && ps.running < maxTransitions {
 				own.busy = true
 				own.reset = false
@@ -94,6 +88,18 @@ func (ps *partitions) plan(s *snapshot, mayStart bool) (plan []transition) {
 		}
 	}
 	return plan
+}
+
+// setClaimLocked claims a partition that is about to start, and withdraws the claim of any other.
+func (ps *partitions) setClaimLocked(own *partition, part route.Partition, starts bool) {
+	if starts == (own.claim != nil) {
+		return
+	}
+	own.claim = nil
+	if starts {
+		own.claim = &claim{partition: part}
+	}
+	backoff.Wake(ps.unreported)
 }
 
 // addAssignedLocked adds the partitions of a topic that are newly assigned to this worker.

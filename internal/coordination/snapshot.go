@@ -29,23 +29,21 @@ type snapshot struct {
 
 func emptySnapshot() *snapshot {
 	return &snapshot{
-		State: State{
-			Topics:     map[string]Topic{},
-			Unreadable: map[string]bool{},
-			Workers:    map[string]Worker{},
-			Views:      map[string]Assignment{},
-			Balancing:  true,
-			Excluded:   map[string]bool{},
-			Pins:       map[route.Partition]string{},
-			Settings:   map[string]route.TopicSettings{},
-		},
-		roster:   &roster{},
-		sessions: map[string]string{},
-		draining: map[string]bool{},
-		views:    map[string]map[string]storedView{},
-		resets:   map[string]map[string][]int32{},
-		commands: map[route.Partition]*storedCommand{},
-		holders:  map[string]Assignment{},
+		Topics:     map[string]Topic{},
+		Unreadable: map[string]bool{},
+		Workers:    map[string]Worker{},
+		Views:      map[string]Assignment{},
+		Balancing:  true,
+		Excluded:   map[string]bool{},
+		Pins:       map[route.Partition]string{},
+		Settings:   map[string]route.TopicSettings{},
+		roster:     &roster{},
+		sessions:   map[string]string{},
+		draining:   map[string]bool{},
+		views:      map[string]map[string]storedView{},
+		resets:     map[string]map[string][]int32{},
+		commands:   map[route.Partition]*storedCommand{},
+		holders:    map[string]Assignment{},
 	}
 }
 
@@ -172,7 +170,7 @@ func (s *snapshot) applyTopic(name string, value []byte, shared singles) error {
 
 // applySettings pauses a topic whose settings are unreadable, because those settings may have paused it.
 func (s *snapshot) applySettings(topic string, value []byte) error {
-	paused := route.TopicSettings{Settings: route.Settings{Paused: true}}
+	paused := route.TopicSettings{Paused: true}
 	if err := decodeInto(s.Settings, topic, value); err != nil {
 		s.Settings[topic] = paused
 		return err

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -52,7 +53,7 @@ type Origin struct {
 // Make returns a new batch with the dead letter for a record. The input batch must contain exactly one record.
 func Make(record batch.Batch, from Origin) (batch.Batch, error) {
 	return rewriteSingle(record, func(r *batch.Record) {
-		r.Headers = append(r.Headers[:len(r.Headers):len(r.Headers)],
+		r.Headers = append(slices.Clip(r.Headers),
 			batch.Header{Key: headerCluster, Value: []byte(from.Cluster)},
 			batch.Header{Key: headerTopic, Value: []byte(from.Source.Topic)},
 			batch.Header{Key: headerPartition, Value: decimal(int64(from.Source.Partition))},

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -276,7 +277,7 @@ func TestApiVersionsListsOnlyAllowedVersions(t *testing.T) {
 	// supported versions. The client can then retry.
 	newer := &kmsg.ApiVersionsRequest{Version: 9}
 	frame := kmsg.NewRequestFormatter().AppendRequest(nil, newer, 8)
-	_, err = conn.Write(append(frame[:len(frame):len(frame)], frame...))
+	_, err = conn.Write(append(slices.Clip(frame), frame...))
 	require.NoError(t, err)
 	for range 2 {
 		var head [8]byte

@@ -171,8 +171,8 @@ func TestForgedSequencesDiscardNoMoreThanABroker(t *testing.T) {
 	s := newSwitch(t).start(nil, nil)
 	s.write(1, 1)
 	future := clientswitch.MapProducerID(7, 1)
-	s.switchOver(clientswitch.Sequence{Producer: clientswitch.Producer{ID: future}, Last: 1000},
-		clientswitch.Sequence{Producer: clientswitch.Producer{ID: 5}, Last: 1000})
+	s.switchOver(clientswitch.Sequence{ID: future, Last: 1000},
+		clientswitch.Sequence{ID: 5, Last: 1000})
 
 	require.Equal(t, []int16{0}, s.send(s.connect(t), future, 0)())
 	require.Equal(t, 2, s.end(1))

@@ -58,7 +58,7 @@ func scriptedBroker(t *testing.T, responses ...kmsg.Response) []string {
 func startSwitched(t *testing.T, brokers []string, adapt func(*Config)) *fixture {
 	t.Helper()
 	report := func(context.Context, string, *clientswitch.Report) (*clientswitch.Directive, error) {
-		return &clientswitch.Directive{Version: clientswitch.Version{Generation: 2}, Switch: &clientswitch.Switch{}}, nil
+		return &clientswitch.Directive{Generation: 2, Switch: &clientswitch.Switch{}}, nil
 	}
 	return startWith(t, brokers, 1, func(c *Config) {
 		c.Follow.Target.Bootstrap = []string{"127.0.0.1:1"}

@@ -59,8 +59,8 @@ func unlimited(int) error { return nil }
 
 func switchedSession() *session {
 	return &session{usage: observer{Connection: usage.NewLedger(0).Open("")}, firstBatches: firstBatches{}, mapping: newMapping(&clientswitch.Directive{
-		Version: clientswitch.Version{Generation: 3},
-		Switch:  &clientswitch.Switch{EpochShift: 1000, Topics: map[string]clientswitch.MovedTopic{"t": {PublicID: [16]byte{1}, ID: [16]byte{2}}}},
+		Generation: 3,
+		Switch:     &clientswitch.Switch{EpochShift: 1000, Topics: map[string]clientswitch.MovedTopic{"t": {PublicID: [16]byte{1}, ID: [16]byte{2}}}},
 	})}
 }
 

@@ -211,7 +211,7 @@ func TestRetriedBatchesAreNotStoredAgain(t *testing.T) {
 	for _, last := range []int32{11, 0} { // the second retry wraps around
 		s := newSwitch(t).start(nil, nil)
 		s.write(1, 1)
-		s.switchOver(clientswitch.Sequence{Producer: clientswitch.Producer{ID: 5}, Last: last})
+		s.switchOver(clientswitch.Sequence{ID: 5, Last: last})
 		require.Equal(t, []int16{0, 0, 0}, s.send(s.connect(t), 5, (last-1)&(1<<31-1), last, last+1)())
 		require.Equal(t, 2, s.end(1))
 		require.Equal(t, []int16{0}, s.send(s.connect(t), 6, last)())
@@ -224,7 +224,7 @@ func TestBatchDoesNotOvertakeAFailedFirstBatch(t *testing.T) {
 	for _, producer := range []int64{5, 6} { // the switch has no sequence number of the second producer
 		s, code := newSwitch(t).start(nil, nil), kerr.NotEnoughReplicas.Code
 		s.write(1, 1)
-		s.switchOver(clientswitch.Sequence{Producer: clientswitch.Producer{ID: 5}, Last: 9})
+		s.switchOver(clientswitch.Sequence{ID: 5, Last: 9})
 		s.clusters[1].ControlKey(keyProduce, func(req kmsg.Request) (kmsg.Response, error, bool) {
 			return &kmsg.ProduceResponse{Version: req.GetVersion(), Topics: []kmsg.ProduceResponseTopic{
 				{Topic: "t", Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: code}}},
@@ -242,7 +242,7 @@ func TestBatchDoesNotOvertakeABatchOfAnotherConnection(t *testing.T) {
 	for _, retry := range [][]int32{{10, 11, 12}, {11, 12}} { // batch 10 was lost, or has passed another gateway
 		s, code := newSwitch(t).start(nil, nil), kerr.NotEnoughReplicas.Code
 		s.write(1, 1)
-		s.switchOver(clientswitch.Sequence{Producer: clientswitch.Producer{ID: 5}, Last: 9})
+		s.switchOver(clientswitch.Sequence{ID: 5, Last: 9})
 		conn := s.connect(t)
 		require.Equal(t, []int16{code, code}, s.send(conn, 5, 11, 12)())
 		require.Equal(t, make([]int16, len(retry)), s.send(conn, 5, retry...)())

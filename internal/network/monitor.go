@@ -101,7 +101,7 @@ func (m *Monitor) Watch(ctx context.Context, conn net.Conn, address string, conn
 	defer m.mu.Unlock()
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
-		other := &unpingedConn{Conn: conn, activity: activity{opened: time.Now()}, monitor: m, address: address}
+		other := &unpingedConn{Conn: conn, opened: time.Now(), monitor: m, address: address}
 		m.unpinged[other] = true
 		return other
 	}
@@ -113,7 +113,7 @@ func (m *Monitor) Watch(ctx context.Context, conn net.Conn, address string, conn
 		ctx, s.stop = context.WithCancel(hclog.WithContext(context.WithoutCancel(ctx), m.log))
 		go s.run(ctx)
 	}
-	socket := &Socket{TCPConn: tcp, activity: activity{opened: time.Now()}, server: s}
+	socket := &Socket{TCPConn: tcp, opened: time.Now(), server: s}
 	s.sockets[socket] = true
 	return socket
 }

@@ -146,7 +146,7 @@ func (t *Table) describe(ctx context.Context, targets map[string]string) (map[st
 	to, targetErr := t.Target(ctx, slices.Compact(slices.Sorted(maps.Values(targets))))
 	for topic, id := range from {
 		if targetID, exists := to[targets[topic]]; exists {
-			claims[topic] = Claim{Pair: Pair{Target: targets[topic], SourceID: id, TargetID: targetID}}
+			claims[topic] = Claim{Target: targets[topic], SourceID: id, TargetID: targetID}
 		}
 	}
 	return claims, errors.Join(sourceErr, targetErr)
@@ -236,7 +236,7 @@ func (t *Table) Others(ctx context.Context, targetOf func(topic string) string) 
 	}
 
 	for _, topic := range topics {
-		claims[topic] = Claim{Pair: Pair{Target: targetOf(topic)}}
+		claims[topic] = Claim{Target: targetOf(topic)}
 	}
 	sameNames, err := t.Lost(ctx, claims) // usually empty, and then the clusters get no request
 	if err != nil {
@@ -269,7 +269,7 @@ func (t *Table) Others(ctx context.Context, targetOf func(topic string) string) 
 func (t *Table) Settings(ctx context.Context, targets map[string]string) (map[string]route.TopicSettings, error) {
 	claims := map[string]Claim{}
 	for topic, target := range targets {
-		claims[topic] = Claim{Pair: Pair{Target: target}}
+		claims[topic] = Claim{Target: target}
 	}
 	contested, err := t.rivals(ctx, claims)
 	if err != nil {

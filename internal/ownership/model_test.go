@@ -378,7 +378,7 @@ func TestUnreadableRecordHaltsOnlyItsTopic(t *testing.T) {
 	t.Parallel()
 	w, claims := newWorld(), claimOf(1, 1)
 	w.values[fmt.Sprint(ownership.KeyPrefix, "t/s/", topic)] = []byte("{")
-	claims["clicks"] = ownership.Claim{Pair: ownership.Pair{Target: "clicks"}}
+	claims["clicks"] = ownership.Claim{Target: "clicks"}
 	rejected, err := w.table("a").Claim(t.Context(), claims)
 	require.NoError(t, err)
 	require.Len(t, rejected, 1)

@@ -94,7 +94,7 @@ func (g Groups) Check(groups []string) (problems []Problem) {
 			continue
 		}
 		problem := Problem{
-			Entry:  Entry{Key: GroupsKey, Text: pattern},
+			Key: GroupsKey, Text: pattern,
 			Reason: "matches only consumer groups that are excluded",
 		}
 		if i >= len(g.patterns) {

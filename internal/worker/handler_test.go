@@ -148,7 +148,7 @@ func TestSettingsAreAppliedBeforeAPartitionStarts(t *testing.T) {
 	t.Parallel()
 	st := newFixture(t, "handler-settings", shortSession)
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
-	paused := route.TopicSettings{Settings: route.Settings{Paused: true}}
+	paused := route.TopicSettings{Paused: true}
 	paused.Set(1, route.Settings{Limits: route.Limits{BytesPerSecond: 1000}})
 	st.writeProperty(t, func(r *helix.Record) { r.Simple["replicas"] = "1"; paused.Write(r.Simple, r.Map) }, "topics", "orders")
 	holds := func(topic string, want route.TopicSettings) func() bool {

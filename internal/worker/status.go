@@ -22,9 +22,9 @@ func (w *Worker) Report() *status.Report {
 		return c.Scope == status.ScopeRoute && c.Code.Entry().Records
 	})
 	return &status.Report{
-		Observation: status.Observation{Conditions: conditions},
-		Partitions:  w.data.Status.Partitions(outage),
-		Excluded:    w.data.Status.Excluded(),
+		Conditions: conditions,
+		Partitions: w.data.Status.Partitions(outage),
+		Excluded:   w.data.Status.Excluded(),
 	}
 }
 

@@ -109,7 +109,7 @@ func TestReportsOfAnIdleWorkerAreEqual(t *testing.T) {
 		require.Zero(t, w.Report().Partitions[0].RecoveryPointSeconds)
 		require.NoError(t, w.ConfirmTarget(t.Context(), "idle"))
 		require.NoError(t, w.ConfirmTarget(t.Context(), "on-another-worker"))
-		w.data.Commands.Configure("idle", route.TopicSettings{Settings: route.Settings{Paused: true}}) // conditions must not change either
+		w.data.Commands.Configure("idle", route.TopicSettings{Paused: true}) // conditions must not change either
 		encoded := func() string {
 			text, err := json.Marshal(w.Report())
 			require.NoError(t, err)

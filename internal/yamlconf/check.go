@@ -167,7 +167,7 @@ func (c *checker) text(n *yaml.Node, t reflect.Type, key string) bool {
 		return false
 	}
 	c.asString(n)
-	u, _ := reflect.New(t).Interface().(encoding.TextUnmarshaler)
+	u, _ := reflect.TypeAssert[encoding.TextUnmarshaler](reflect.New(t))
 	if err := u.UnmarshalText([]byte(n.Value)); err != nil {
 		c.reject(n, key, err.Error())
 		return false

@@ -124,7 +124,8 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 			Code:  err.Code,
 			Err: fmt.Errorf(
 				"to take over the partition, the worker must read the target's log, "+
-					"which requires the READ ACL on the topic: %w; %s", err, route.AtLeastOnceHint),
+					"which requires the READ ACL on the topic: %w; %s", err, route.AtLeastOnceHint,
+			),
 		})
 	default:
 		m.readLog = false // the log cannot be read, but DescribeProducers may be enough
@@ -155,7 +156,8 @@ func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.Quer
 	case result.TopicID != checkpoint.TargetTopicID && !result.TopicID.IsZero() && !checkpoint.TargetTopicID.IsZero():
 		return m.suspectLoss(now, CodeTopicID, fmt.Sprintf(
 			"the target topic was recreated: its ID is %s, but the checkpoint has %s",
-			result.TopicID, checkpoint.TargetTopicID))
+			result.TopicID, checkpoint.TargetTopicID,
+		))
 	case checkpoint.LostOffsets > 0:
 		return m.knownLoss(now, checkpoint, checkpoint.LostOffsets)
 	case !checkpoint.HasProducerID(): // the end offset can show data loss, but not which records after the checkpoint are stored
@@ -219,7 +221,8 @@ func (m *Machine) sequenceFound(now time.Time, view *View, result *offsets.Query
 	if offsets.Ahead(checkpoint.Sequence, next) < 0 {
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
 			"the target expects sequence number %d next, but it had already acknowledged all sequence numbers below %d",
-			next, checkpoint.Sequence))
+			next, checkpoint.Sequence,
+		))
 	}
 	m.errorState().lossSince = time.Time{}
 	hasNewBatch := next != m.expected
@@ -290,7 +293,8 @@ func (m *Machine) sequenceNotFound(now time.Time, checkpoint *offsets.Checkpoint
 		// The log is long enough, but another producer's records have taken the place of the lost records.
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
 			"the target's record at offset %d differs from the record that was acknowledged at that offset",
-			checkpoint.TargetOffset-1))
+			checkpoint.TargetOffset-1,
+		))
 	case checkpoint.TargetOffset < 0 && m.knownToAllReplicas(now, checkpoint):
 		// The checkpoint has no target offset to check. But a recent batch was replicated, so every replica that a clean
 		// election can choose must know the producer ID.
@@ -306,7 +310,8 @@ func (m *Machine) sequenceNotFound(now time.Time, checkpoint *offsets.Checkpoint
 
 func (m *Machine) endsTooEarly(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
 	return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-		"the target ends at offset %d, but it had acknowledged all records before offset %d", r.End, c.TargetOffset))
+		"the target ends at offset %d, but it had acknowledged all records before offset %d", r.End, c.TargetOffset,
+	))
 }
 
 // knownLoss halts the partition for a loss that the offset of a stored batch has proven, which needs no grace period.

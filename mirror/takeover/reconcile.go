@@ -159,7 +159,8 @@ func (m *Machine) haltWithoutLastBatch(now time.Time, c *offsets.Checkpoint) Dec
 		"the target broker has records of producer ID %d, epoch %d, that are not in the log of %s after offset %d: "+
 			"check that the target partition is fully replicated; if it is, run %s",
 		c.ProducerID, c.ProducerEpoch, m.cfg.Target, c.TargetOffset,
-		route.ResetCommand(m.cfg.Route, c.Partition, "target"))}
+		route.ResetCommand(m.cfg.Route, c.Partition, "target"),
+	)}
 	return m.halt(now, t.err)
 }
 

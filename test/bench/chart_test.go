@@ -144,7 +144,8 @@ func drawChart(t *testing.T, document string) string {
 	}
 	text(20, height-36, 12, "normal", muted, fmt.Sprintf(
 		"Medians with lz4 and %d-byte records (%d bytes in the last row). MirrorMaker 2 is tuned for throughput and has a 2 GB heap.",
-		valueSize, smallValue))
+		valueSize, smallValue,
+	))
 	text(20, height-18, 12, "normal", muted, "The brokers and the mirror shared one machine: "+commonMachine(t, document, cases)+".")
 	return b.String() + "</svg>\n"
 }

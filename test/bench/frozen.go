@@ -146,7 +146,7 @@ func (l *testEnv) failOverFrozen(ctx context.Context, c frozenCase) (took time.D
 		if err = broker.Pause(); err != nil {
 			return 0, err
 		}
-		defer func() { err = errors.Join(err, broker.Resume()) }()
+		defer func() { err = errors.Join(err, broker.Resume()) }() //nolint:gocritic // the brokers stay frozen until the function returns
 	}
 	backoff.Sleep(ctx, frozenBefore)
 

@@ -29,7 +29,7 @@ func (l *testEnv) padding(ctx context.Context) (rep *report, err error) {
 	var floor, causeway []float64
 	for run := range l.opts.pairs + 1 {
 		r := jobRun{
-			job:  job{from: l.source.Bootstrap(), to: l.target.Bootstrap(), topic: topic},
+			from: l.source.Bootstrap(), to: l.target.Bootstrap(), topic: topic,
 			name: topic + strconv.Itoa(run), dir: filepath.Join(l.dir, topic+strconv.Itoa(run)),
 		}
 		rate, err := l.measurePadding(ctx, r.name+"-floor", offsets, func(ctx context.Context) error {
@@ -125,7 +125,7 @@ func (l *testEnv) compacted(ctx context.Context) (*report, error) {
 
 func (l *testEnv) measureCompacted(ctx context.Context, log kafkatest.CompactedLog) (took time.Duration, err error) {
 	r := jobRun{
-		job:  job{from: l.source.Bootstrap(), to: l.target.Bootstrap(), topic: log.Topic},
+		from: l.source.Bootstrap(), to: l.target.Bootstrap(), topic: log.Topic,
 		name: log.Topic, dir: filepath.Join(l.dir, log.Topic),
 	}
 	if _, err = l.source.adm.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": new("compact")}, log.Topic); err != nil {

@@ -104,8 +104,8 @@ func TestFieldsOfProc(t *testing.T) {
 func TestBetweenSamples(t *testing.T) {
 	t.Parallel()
 	startTime := time.Unix(100, 0)
-	a := sample{at: startTime, records: 1000, usage: usage{cpu: 2}}
-	b := sample{at: startTime.Add(2 * time.Second), records: 5000, usage: usage{cpu: 2.5, resident: 30, peak: 40}}
+	a := sample{at: startTime, records: 1000, cpu: 2}
+	b := sample{at: startTime.Add(2 * time.Second), records: 5000, cpu: 2.5, resident: 30, peak: 40}
 	b.sourceCPU, b.targetCPU = float64(b.records-a.records)/1e3, float64(b.records-a.records)/500
 	require.Equal(t, result{rate: 2000, perCPU: 8000, resident: 30, peak: 40, sourceCost: 1000, targetCost: 2000}, between(a, b))
 	same := between(b, b)
@@ -144,7 +144,7 @@ func TestReportOfFailures(t *testing.T) {
 
 func TestDelaysCountTheWindowOnly(t *testing.T) {
 	t.Parallel()
-	before, after := sample{at: time.Unix(10, 0)}, sample{at: time.Unix(11, 0), usage: usage{cpu: 0.5}}
+	before, after := sample{at: time.Unix(10, 0)}, sample{at: time.Unix(11, 0), cpu: 0.5}
 	in := &arrivals{}
 	for i := range 3 * latencyRate {
 		sent := time.Unix(9, 0).Add(time.Duration(i) * time.Second / latencyRate)

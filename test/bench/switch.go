@@ -47,8 +47,8 @@ func (l *testEnv) openSwitchRoute(
 	from := source.Bootstrap()[0]
 	to := clusters[1].Bootstrap()[0]
 	r := &switchRoute{
-		Deployment: st.Deployment{Program: program, Dir: filepath.Join(l.dir, name)},
-		upstreams:  []string{"--upstream", from, "--target-upstream", to},
+		Program: program, Dir: filepath.Join(l.dir, name),
+		upstreams: []string{"--upstream", from, "--target-upstream", to},
 	}
 	if err := source.createTopic(ctx, name, partitions, 1); err != nil {
 		return r, err

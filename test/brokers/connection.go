@@ -136,7 +136,7 @@ func forward[R kmsg.Response](c *connection, request kmsg.Request) R {
 	frame := withSize(request.AppendTo(slices.Clone(c.header)))
 	if !expectsResponse(request) {
 		_, c.err = c.backend.Write(frame)
-		return request.ResponseKind().(R) //nolint:forcetypeassert // the caller names the type of the response
+		return request.ResponseKind().(R) //nolint:errcheck,forcetypeassert // the caller names the type of the response
 	}
 	return decode[R](c, request, c.roundTrip(frame))
 }
@@ -156,7 +156,7 @@ func decode[R kmsg.Response](c *connection, request kmsg.Request, frame []byte) 
 		}
 		c.err = response.ReadFrom(r.Src)
 	}
-	return response.(R) //nolint:forcetypeassert // the caller names the type of the response
+	return response.(R) //nolint:errcheck,forcetypeassert // the caller names the type of the response
 }
 
 // look returns the view of this connection's client, and a channel that is closed when it changes.

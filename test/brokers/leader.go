@@ -213,7 +213,7 @@ func keep(slice reflect.Value, wanted func(reflect.Value) bool) {
 
 func appendDefault(slice reflect.Value) reflect.Value {
 	element := reflect.New(slice.Type().Elem())
-	if defaulter, ok := element.Interface().(interface{ Default() }); ok {
+	if defaulter, ok := reflect.TypeAssert[interface{ Default() }](element); ok {
 		defaulter.Default()
 	}
 	slice.Set(reflect.Append(slice, element.Elem()))

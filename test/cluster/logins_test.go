@@ -120,7 +120,8 @@ func newLoginLab(t *testing.T) *loginLab {
 			"sasl.kerberos.principal.to.local.rules": "RULE:[1:$1],DEFAULT",
 			listener + "gssapi.sasl.jaas.config": fmt.Sprintf(
 				"com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true keyTab=%q principal=%q;",
-				l.kdc.Add(t, brokerPrincipal), brokerPrincipal),
+				l.kdc.Add(t, brokerPrincipal), brokerPrincipal,
+			),
 			listener + "oauthbearer.sasl.jaas.config":                   oauth + `OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="broker";`,
 			listener + "oauthbearer.sasl.server.callback.handler.class": oauth + "OAuthBearerValidatorCallbackHandler",
 			"sasl.oauthbearer.jwks.endpoint.url":                        l.issuer.URL + "/keys",

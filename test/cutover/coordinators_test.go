@@ -51,7 +51,7 @@ func TestProceduresWaitForATransactionWithoutRecordsOnTheStandby(t *testing.T) {
 }
 
 func TestFailbackWaitsWhileATransactionCoordinatorIsLoading(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		m := w.mirroring("orders")
 		m.do(cutover.Promote)
 		loading := kerr.CoordinatorLoadInProgress

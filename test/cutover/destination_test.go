@@ -137,7 +137,7 @@ func TestDestinationWithADifferentLeaderForEachDirection(t *testing.T) {
 		require.Contains(t, d.last().command("promote", "--to", "b", "--yes").Stderr, status.NotMirroredBack)
 
 		// The oldest process cannot read where the topic is now, and must not respond from the forward direction alone.
-		_, err := oldest.StartCutover(oldest.ctx(), cutover.Request{Options: cutover.Options{Kind: cutover.Promote, To: "b"}})
+		_, err := oldest.StartCutover(oldest.ctx(), cutover.Request{Kind: cutover.Promote, To: "b"})
 		require.Equal(t, "no_leader", codeOf(err), err)
 	})
 }

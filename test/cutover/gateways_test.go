@@ -155,7 +155,7 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 		m, g := w.withGateway()
 		id, epoch, err := w.a.Client.ProducerID(t.Context())
 		require.NoError(t, err)
-		last := clientswitch.Sequence{Producer: clientswitch.Producer{ID: id, Epoch: epoch}, Last: 2}
+		last := clientswitch.Sequence{ID: id, Epoch: epoch, Last: 2}
 		shift := int32(7)
 		w.a.consume("orders", 2)
 		for i, to := range []*site{w.b, w.a, w.b} {

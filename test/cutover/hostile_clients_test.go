@@ -48,7 +48,7 @@ func TestHostileClientLosesOnlyItsOwnTransactions(t *testing.T) {
 				held = time.Now()
 			}
 			r.Members = []clientswitch.Member{{Group: "stubborn", ID: "m"}}
-			r.Transactions = []clientswitch.Transaction{{Producer: clientswitch.Producer{ID: record.ProducerID, Epoch: int16(r.Number)}}}
+			r.Transactions = []clientswitch.Transaction{{ID: record.ProducerID, Epoch: int16(r.Number)}}
 		})
 		want := w.a.Values("orders")
 		early := w.a.leaveOpen("early")

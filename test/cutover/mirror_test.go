@@ -217,11 +217,9 @@ func (p *process) request(req request) (plan cutover.Plan, err error) {
 	}
 	testkit.Await(p.t, func() error {
 		plan, err = p.StartCutover(p.ctx(), cutover.Request{
-			Options: cutover.Options{
-				Kind: req.Kind, To: selected.Target, Accept: req.Accept, Reverse: req.Reverse, Rebuild: req.Rebuild,
-				TimeoutSeconds: req.TimeoutSeconds,
-			},
-			Topics: req.Topics, DryRun: req.DryRun,
+			Kind: req.Kind, To: selected.Target, Accept: req.Accept, Reverse: req.Reverse, Rebuild: req.Rebuild,
+			TimeoutSeconds: req.TimeoutSeconds,
+			Topics:         req.Topics, DryRun: req.DryRun,
 		})
 		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Status != http.StatusServiceUnavailable {
 			return nil

@@ -51,7 +51,7 @@ func (p *process) floodWithReads(token string) {
 
 	for _, kind := range []cutover.Kind{cutover.Promote, cutover.Failover} {
 		repeat(func() {
-			_, _ = reader.StartCutover(ctx, cutover.Request{Options: cutover.Options{Kind: kind}, DryRun: true})
+			_, _ = reader.StartCutover(ctx, cutover.Request{Kind: kind, DryRun: true})
 		})
 	}
 	for _, path := range []string{
@@ -91,7 +91,7 @@ func timeOfCutover(t *testing.T, kind cutover.Kind, tokens ...string) time.Durat
 	testkit.Sleep(t.Context(), time.Second)
 
 	began := time.Now()
-	plan, err := m.StartCutover(m.ctx(), cutover.Request{Options: cutover.Options{Kind: kind}})
+	plan, err := m.StartCutover(m.ctx(), cutover.Request{Kind: kind})
 	require.NoError(t, err)
 	m.requireDone(plan)
 	g.forwardsTo("b", 1)

@@ -80,7 +80,8 @@ func TestTwoSourcesWithDifferentRetentionsLoseNothing(t *testing.T) {
 	second.Start()
 	require.Contains(t, second.API().AwaitEvent("config_conflict", topic).Reason, fmt.Sprintf(
 		"`kafka-configs.sh --bootstrap-server %s --alter --topic %s --add-config 'retention.ms=%s'`",
-		strings.Join(dst.Bootstrap(), ","), topic, month))
+		strings.Join(dst.Bootstrap(), ","), topic, month,
+	))
 	require.Equal(t, week, dst.TopicConfig(t, topic, "retention.ms"))
 
 	admin := kadm.NewClient(dst.Client(t))

@@ -172,7 +172,7 @@ func TestOutcomesPermitOnlyTheirEffects(t *testing.T) {
 
 func TestEvidenceShowsEachEffect(t *testing.T) {
 	t.Parallel()
-	record := func(n int) st.Record { return st.Record{Series: st.Series{Producer: "app"}, Number: n} }
+	record := func(n int) st.Record { return st.Record{Producer: "app", Number: n} }
 	for _, tc := range []struct {
 		kind        string
 		log, events []int

@@ -62,7 +62,7 @@ func openSite(t *testing.T, source, target kafkatest.Options) *site {
 	t.Helper()
 	kafkatest.Require(t)
 	dir := t.ArtifactDir()
-	s := &site{t: t, Deployment: st.Deployment{Program: testkit.Program(t, "causeway"), Dir: dir}, apps: st.Applications{Dir: dir}}
+	s := &site{t: t, Program: testkit.Program(t, "causeway"), Dir: dir, apps: st.Applications{Dir: dir}}
 	s.startClusters(source, target)
 	t.Cleanup(func() {
 		s.apps.Close()

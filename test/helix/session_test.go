@@ -189,7 +189,8 @@ func startHighZooKeeper(t *testing.T) string {
 	server.WriteFile("myid", "200")
 	config := server.WriteFile("zoo.cfg", fmt.Sprintf(
 		"dataDir=%s\ntickTime=3000\ninitLimit=20\nsyncLimit=20\nstandaloneEnabled=false\nadmin.enableServer=false\nserver.200=%s:%d;%s\n",
-		server.Dir, kafkad.Loopback(ports[0]), ports[1], addr))
+		server.Dir, kafkad.Loopback(ports[0]), ports[1], addr,
+	))
 	libs, err := kafkatest.Libs(kafkatest.Kafka3)
 	require.NoError(t, err)
 	java, err := kafkatest.JDK("java")

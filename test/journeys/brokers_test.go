@@ -48,7 +48,7 @@ func (c *company) changeBroker(action string, s *site, id string) {
 	actions[action](int32(c.number(id)))
 }
 
-func (c *company) rollingRestart(s *site) {
+func (s *site) rollingRestart() {
 	const pause = 20 * time.Second
 	for id := range int32(brokers.Count) {
 		s.brokers.Stop(id)

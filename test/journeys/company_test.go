@@ -191,7 +191,7 @@ func (c *company) perform(words []string) (output string) {
 	case is("broker", 3):
 		c.changeBroker(words[1], c.siteNamed(words[2]), words[3])
 	case is("rolling-restart", 1):
-		c.rollingRestart(c.siteNamed(words[1]))
+		c.siteNamed(words[1]).rollingRestart()
 	case is("create-topic", 3):
 		c.createTopic(c.siteNamed(words[1]), words[2], c.number(words[3]), defaultReplicas)
 	case is("create-topic", 4):

@@ -218,7 +218,7 @@ func (p *prometheus) evaluateLocked(ctx context.Context, r *rule, now time.Time)
 				p.fired = append(p.fired, name)
 			}
 		}
-		builder := labels.NewBuilder(sample.Metric).Set(labels.MetricName, "ALERTS")
+		builder := labels.NewBuilder(sample.Metric).Set(model.MetricNameLabel, "ALERTS")
 		builder.Set("alertname", r.Alert).Set("alertstate", state).Set("severity", r.Labels["severity"])
 		alerts = append(alerts, promql.Sample{Metric: builder.Labels(), F: 1})
 	}

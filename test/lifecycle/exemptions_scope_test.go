@@ -17,7 +17,7 @@ func newEmptyWorld(t *testing.T, options ...string) *world {
 	a.other = b
 	b.other = a
 	return &world{
-		t: t, scenario: scenario{options: options}, model: newModel(a), sites: [2]*site{a, b},
+		t: t, options: options, model: newModel(a), sites: [2]*site{a, b},
 		logs: processLogs{tap: &wiretap{}}, exempted: map[exemptFlaw]bool{},
 	}
 }

@@ -75,7 +75,7 @@ type trigger struct {
 // addGateway starts another gateway.
 func (w *world) addGateway(stateful bool) {
 	if i := len(w.gateways); w.has("gateway") && i < maxGateways {
-		g := &gateway{process: process{id: fmt.Sprint("w", i), address: gatewayAddress(i)}, stateful: stateful, links: map[string]simulation.LinkState{}}
+		g := &gateway{id: fmt.Sprint("w", i), address: gatewayAddress(i), stateful: stateful, links: map[string]simulation.LinkState{}}
 		w.gateways, w.mayWait = append(w.gateways, g), true
 		w.disturbClients()
 		w.launchGateway(g)

@@ -169,7 +169,7 @@ func withMistakes(s scenario, seed uint64) scenario {
 	if s.has("gateway") || s.sharesTarget() {
 		return s
 	}
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 2)), scenario: scenario{options: s.options}}
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 2)), options: s.options}
 	g.choose(applicationOptions)
 	g.focus = g.pick([]string{"t1", "t1", "t2"})
 	group := g.pick(groups)

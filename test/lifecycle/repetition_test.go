@@ -26,7 +26,7 @@ type repeatable struct {
 // withRepetitions lets the operator repeat cutover commands, at once or some steps later. It has its own random numbers,
 // so it does not change the other steps of a seed.
 func withRepetitions(s scenario, seed uint64) scenario {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), scenario: scenario{options: s.options}}
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), options: s.options}
 	percent := 0
 	for _, st := range s.steps {
 		g.steps = append(g.steps, st)

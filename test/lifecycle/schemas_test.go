@@ -89,7 +89,7 @@ func schemaActions() []action {
 // withSchemas adds registries to a third of the scenarios. It has its own random numbers, so it does not change the other
 // steps of a seed.
 func withSchemas(s scenario, seed uint64) scenario {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 5)), scenario: scenario{options: s.options}}
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 5)), options: s.options}
 	if !g.chance(33) || s.replacesTwice() {
 		return s
 	}
@@ -491,15 +491,15 @@ func (w *world) newDraft(kind string) draft {
 	switch kind {
 	case "protobuf":
 		text := fmt.Sprintf("syntax = \"proto3\";\nmessage %s {\n  int32 amount = 1;\n}\n", name)
-		return draft{Schema: registrytest.Schema{Type: "PROTOBUF", Text: text}}
+		return draft{Type: "PROTOBUF", Text: text}
 	case "json":
-		return draft{Schema: registrytest.Schema{Type: "JSON", Text: fmt.Sprintf(`{"type": "object", "title": %q}`, name)}}
+		return draft{Type: "JSON", Text: fmt.Sprintf(`{"type": "object", "title": %q}`, name)}
 	case "reference":
-		dependency := draft{Schema: registrytest.Schema{Type: "AVRO", Text: fmt.Sprintf(record, "In"+name, `["null", "int"]`)}}
+		dependency := draft{Type: "AVRO", Text: fmt.Sprintf(record, "In"+name, `["null", "int"]`)}
 		text := fmt.Sprintf(record, name, `["null", "In`+name+`"]`)
-		return draft{Schema: registrytest.Schema{Type: "AVRO", Text: text}, dependency: &dependency}
+		return draft{Type: "AVRO", Text: text, dependency: &dependency}
 	}
-	return draft{Schema: registrytest.Schema{Type: "AVRO", Text: fmt.Sprintf(record, name, `["null", "int"]`)}}
+	return draft{Type: "AVRO", Text: fmt.Sprintf(record, name, `["null", "int"]`)}
 }
 
 // registerDraft registers the dependency of a schema, and then the schema. It returns the version of the schema. The

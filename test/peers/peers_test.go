@@ -66,7 +66,7 @@ func (l *testEnv) runCase(t *testing.T, c testCase, kind string, settings map[st
 	s := &caseRun{
 		testEnv: l,
 		mirror:  &mirror{kind: kind, alias: alias, run: harness.NewProcess(t, kind), settings: settings},
-		result:  result{Case: c.name, Mirror: kind, Settings: formatSettings(settings)},
+		Case:    c.name, Mirror: kind, Settings: formatSettings(settings),
 	}
 	if kind == mirrorMaker {
 		s.Version = version

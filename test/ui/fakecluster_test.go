@@ -227,7 +227,7 @@ func (s standby) Leader(context.Context) coordination.Leader {
 func newFakeCluster(topics, partitions int, unhealthy bool) *fakeCluster {
 	c := &fakeCluster{}
 	for _, id := range []string{"mirror-1", "mirror-2", "mirror-3"} {
-		c.workers = append(c.workers, controller.Load{Worker: coordination.Worker{ID: id, Live: true}})
+		c.workers = append(c.workers, controller.Load{ID: id, Live: true})
 	}
 	for t := range topics {
 		name := fmt.Sprintf("topic-%04d", t)

@@ -154,7 +154,7 @@ func TestSourceRecreatedDuringAPauseIsNotSkipped(t *testing.T) {
 		r.produce(0, 50)
 		r.start()
 		r.awaitCopied(50)
-		r.connector.Commands.Configure(r.source, route.TopicSettings{Settings: route.Settings{Paused: true}})
+		r.connector.Commands.Configure(r.source, route.TopicSettings{Paused: true})
 		r.recreate(r.source)
 		r.produce(1000, 80)
 		r.connector.Commands.Configure(r.source, route.TopicSettings{})

@@ -109,7 +109,7 @@ func TestZooKeeperReturnsWithItsSite(t *testing.T) {
 	}
 }
 
-func TestZooKeeperNeverReturns(t *testing.T) {
+func TestZooKeeperNeverReturns(t *testing.T) { //nolint:tparallel // each subtest runs a whole site
 	testkit.LongOnly(t)
 	t.Parallel()
 	for name, scenario := range map[string]struct{ newEnsemble, replaced bool }{

@@ -66,7 +66,7 @@ func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
 	} {
 		build := func() *observe.Observation {
 			observed := drained()
-			observed.Source.Offsets[bills] = wire.LogOffsets{LogOffsets: route.LogOffsets{End: c.billsEnd}}
+			observed.Source.Offsets[bills] = wire.LogOffsets{End: c.billsEnd}
 			observed.Source.Topics = map[string]wire.TopicMetadata{"bills": {Partitions: make([]wire.PartitionMetadata, 1+c.added)}}
 			observed.Target.Offsets[bills] = wire.LogOffsets{Err: c.billsErr}
 			return observed

@@ -31,7 +31,7 @@ func effectsOf(found finding.Set, policy finding.Policy) (lines []string) {
 }
 
 func logUntil(stable, end route.Offset) wire.LogOffsets {
-	return wire.LogOffsets{LogOffsets: route.LogOffsets{LastStable: stable, End: end}}
+	return wire.LogOffsets{LastStable: stable, End: end}
 }
 
 // copiedUntil lets both logs of orders, and its checkpoint, end at an offset.

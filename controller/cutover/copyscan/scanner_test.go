@@ -76,7 +76,7 @@ func TestScanContinuesAfterItsCallerHasGivenUp(t *testing.T) {
 func TestDeletedRecordsAreNotTakenForCompacted(t *testing.T) {
 	t.Parallel()
 	identical := offsets.Checkpoint{SourceOffset: 10, TargetOffset: 10, Sequence: 10}
-	result := Result{Input: Input{Standby: orders(), Active: orders(), Mirrored: NewMirrored(&identical, 2, 10, 10)}}
+	result := Result{Standby: orders(), Active: orders(), Mirrored: NewMirrored(&identical, 2, 10, 10)}
 	ranges := rangeBuilder{result: &result}
 	ranges.add(0, 9) // an application has produced the record again
 	ranges.add(1, logscan.NoCopyNeeded)
@@ -165,7 +165,7 @@ func logsOf(id byte, start, end route.Offset) *logscan.Snapshot {
 
 func TestScanResultIsVoidAfterAnElection(t *testing.T) {
 	t.Parallel()
-	r := Result{Input: Input{Standby: orders(), Active: orders()}, standbyEnd: 5}
+	r := Result{Standby: orders(), Active: orders(), standbyEnd: 5}
 	before := logsOf(0, 0, 5)
 	elected := logsOf(0, 0, 5)
 	elected.Topics["orders"] = wire.TopicMetadata{Partitions: []wire.PartitionMetadata{{LeaderEpoch: 1}}}
@@ -177,7 +177,7 @@ func TestScanResultIsVoidAfterAnElection(t *testing.T) {
 func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
 	t.Parallel()
 	r := Result{
-		Input:     Input{Standby: orders(), Active: orders()},
+		Standby: orders(), Active: orders(),
 		standbyID: route.TopicID{1}, activeID: route.TopicID{2}, standbyEnd: 5, Copies: route.Range{From: 10, To: 15},
 	}
 	require.True(t, r.StillValid(logsOf(1, 2, 5), logsOf(2, 10, 99)))

@@ -167,7 +167,7 @@ func TestResolve(t *testing.T) {
 			Forward:        directionOf(t, row.forward),
 			Reverse:        directionOf(t, row.reverse),
 			ReverseUnknown: row.reverse == "unknown",
-		}, cutover.Request{Options: cutover.Options{Kind: cutover.Kind(kind), To: to}, Topics: words[1:]})
+		}, cutover.Request{Kind: cutover.Kind(kind), To: to, Topics: words[1:]})
 		require.Equal(t, row.want, outcome(&decision, err), "%+v", row)
 	}
 }
@@ -176,8 +176,8 @@ func TestRefusalKeepsTheOptionsOfTheRequest(t *testing.T) {
 	t.Parallel()
 	accepted := status.Accepted{status.RiskRecordsLost}
 	decision, err := Resolve(Route{Name: "r", Source: "a", Target: "b", Reverse: directionOf(t, "x:mirrored")}, cutover.Request{
-		Options: cutover.Options{Kind: cutover.Promote, Reverse: true, Accept: accepted, TimeoutSeconds: 30},
-		Topics:  []string{"x.*"},
+		Kind: cutover.Promote, Reverse: true, Accept: accepted, TimeoutSeconds: 30,
+		Topics: []string{"x.*"},
 	})
 	require.NoError(t, err)
 	require.Contains(t, decision.Blockers[0].Remedy,
@@ -187,7 +187,7 @@ func TestRefusalKeepsTheOptionsOfTheRequest(t *testing.T) {
 func TestRefusalListsItsCommands(t *testing.T) {
 	t.Parallel()
 	decision, err := Resolve(Route{Name: "r", Source: "a", Target: "b", Forward: directionOf(t, "x:promoted")},
-		cutover.Request{Options: cutover.Options{Kind: cutover.Promote}, Topics: []string{"x"}})
+		cutover.Request{Kind: cutover.Promote, Topics: []string{"x"}})
 	require.NoError(t, err)
 	want := []string{"causeway failback --route r --topics 'x'", "causeway promote --to a --topics 'x' --route r"}
 	require.Equal(t, want, decision.Blockers[0].Commands)
@@ -196,14 +196,14 @@ func TestRefusalListsItsCommands(t *testing.T) {
 func TestNameOfBothClustersMeansTheTarget(t *testing.T) {
 	t.Parallel()
 	decision, err := Resolve(Route{Source: "a", Target: "a", Forward: directionOf(t, "x:mirrored")},
-		cutover.Request{Options: cutover.Options{Kind: cutover.Promote, To: "a"}})
+		cutover.Request{Kind: cutover.Promote, To: "a"})
 	require.Equal(t, "forward", outcome(&decision, err))
 }
 
 func TestRefusedRetirementNamesTheTopicsThatNeedNoLostDirection(t *testing.T) {
 	t.Parallel()
 	of := Route{Name: "r", Source: "a", Target: "b", Forward: directionOf(t, "lost"), Reverse: directionOf(t, "x:retired")}
-	req := cutover.Request{Options: cutover.Options{Kind: cutover.Retire}}
+	req := cutover.Request{Kind: cutover.Retire}
 	_, err := Resolve(of, req)
 	require.ErrorIs(t, err, errNoLeader)
 	require.ErrorContains(t, err, "`causeway cutovers retire --topics x --route r`")
@@ -232,7 +232,7 @@ func TestDryRunOfAFailoverReadsTheOtherDirectionOnlyIfTheRouteIsHealthy(t *testi
 		forward.Placement = func() (cutover.Placement, error) { return placement, nil }
 
 		both := Route{Source: "a", Target: "b", Forward: forward, Reverse: directionOf(t, row.reverse)}
-		request := cutover.Request{Options: cutover.Options{Kind: cutover.Failover, To: "b"}, DryRun: row.dryRun}
+		request := cutover.Request{Kind: cutover.Failover, To: "b", DryRun: row.dryRun}
 		decision, err := Resolve(both, request)
 		require.Equal(t, row.want, outcome(&decision, err), "%+v", row)
 	}

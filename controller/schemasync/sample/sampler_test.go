@@ -110,7 +110,7 @@ func TestIDsOfKeysAndValuesInEveryCodec(t *testing.T) {
 		).FirstErr())
 		require.NoError(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
 
-		want := Topic{Sampled: true, IDs: IDs{Certain: []int32{1, 2, 3, 4, 5}, Ambiguous: []int32{8}}}
+		want := Topic{Sampled: true, Certain: []int32{1, 2, 3, 4, 5}, Ambiguous: []int32{8}}
 		require.Equal(t, want, Once(t.Context(), f.client, []string{"orders"})["orders"])
 	})
 }

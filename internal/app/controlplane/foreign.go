@@ -61,7 +61,7 @@ func (c *Controller) copiedTopics(ctx context.Context, targets map[string]string
 		if _, copied[name] = stored[route.Partition{Topic: name}]; copied[name] {
 			continue
 		}
-		claims[name] = ownership.Claim{Pair: ownership.Pair{Target: target}}
+		claims[name] = ownership.Claim{Target: target}
 		if mappingOf(c.deps.Handler, name).Merged {
 			merged[name] = target
 		}

@@ -302,7 +302,8 @@ func TestCheckWarnsOfAZooKeeperPasswordWithoutTLS(t *testing.T) {
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
 	coordination, offsets := fakeZooKeeper(t, "Mode: follower\n"), fakeZooKeeper(t, "Mode: follower\n")
 	r := l.check(t, l.file(t, "", "", fmt.Sprintf(
-		"coordination: {zookeeper: %q, auth: {username: u, password: s3cret}}\noffsets: {zookeeper: %q}\n", coordination.Addr(), offsets.Addr())))
+		"coordination: {zookeeper: %q, auth: {username: u, password: s3cret}}\noffsets: {zookeeper: %q}\n", coordination.Addr(), offsets.Addr(),
+	)))
 	requireFinding(t, r, Warning, "coordination.tls", "")
 	requireFinding(t, r, Warning, "offsets.auth", "")
 	require.NotContains(t, fmt.Sprint(r.Findings), "s3cret")

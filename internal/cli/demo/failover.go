@@ -161,8 +161,8 @@ func (d *failoverDemo) cutOver(ctx context.Context, request cutover.Request) (cu
 
 func (d *failoverDemo) failOver(ctx context.Context) error {
 	plan, err := d.cutOver(ctx, cutover.Request{
-		Options: cutover.Options{Kind: cutover.Failover, To: "target"},
-		Topics:  []string{failoverTopic},
+		Kind: cutover.Failover, To: "target",
+		Topics: []string{failoverTopic},
 	})
 	if err != nil {
 		return err

@@ -41,8 +41,8 @@ func (c Config) playSwitch(
 	api := client.New(client.Config{URL: apiURL, Token: func() (string, error) { return "", nil }}, out.Log)
 	defer api.Close()
 	scenario := &switchDemo{
-		failoverDemo: failoverDemo{Config: c, api: api.ForRoute(route.DefaultName), out: out},
-		stored:       map[string]*tally{east: {}, west: {}},
+		Config: c, api: api.ForRoute(route.DefaultName), out: out,
+		stored: map[string]*tally{east: {}, west: {}},
 	}
 	ctx, fail := context.WithCancelCause(parent)
 	var jobs sync.WaitGroup
@@ -87,7 +87,7 @@ func (d *switchDemo) runSwitches(ctx context.Context, apiURL string) error {
 			return err
 		}
 		d.out.Printf("%d. causeway promote --reverse --to %s --yes", step+2, to)
-		request := cutover.Request{Options: cutover.Options{Kind: cutover.Promote, To: to, Reverse: true}}
+		request := cutover.Request{Kind: cutover.Promote, To: to, Reverse: true}
 		if _, err := d.cutOver(ctx, request); err != nil {
 			return fmt.Errorf("the switch failed: %w", err)
 		}

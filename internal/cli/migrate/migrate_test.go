@@ -63,7 +63,7 @@ func exampleWithOwners(t *testing.T) *routeState {
 			Documents:   offsets.Documents{"groups-07": []byte(`{"v":1,"rows":{}}`)},
 		},
 		Topics:   []state.Topic{{Topic: "orders", Partitions: 2, Origin: coordination.OriginManual}},
-		Settings: map[string]route.TopicSettings{"orders": route.TopicSettings{Settings: route.Settings{Paused: true}}.Clone()},
+		Settings: map[string]route.TopicSettings{"orders": route.TopicSettings{Paused: true}.Clone()},
 		Excluded: []string{"removed"},
 		Commands: map[route.Partition]route.Command{p: {To: &to, From: &route.ProducerEpoch{ProducerID: 7}}},
 	}

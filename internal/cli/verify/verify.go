@@ -236,7 +236,8 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 		if pairs[i].startUnknown {
 			found.NotCompared = append(found.NotCompared, pairs[i].describe(
 				"the target partition is empty, so its start position is unknown (set --from to the time at which "+
-					"the mirror started)"))
+					"the mirror started)",
+			))
 		}
 	}
 
@@ -277,7 +278,7 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 	contexts := make([]context.Context, len(pairs))
 	cancels := make([]context.CancelFunc, len(pairs))
 	for i := range pairs {
-		contexts[i], cancels[i] = context.WithCancel(ctx) //nolint:gosec,fatcontext // siblings, which group.Wait cancels
+		contexts[i], cancels[i] = context.WithCancel(ctx) //nolint:fatcontext // siblings, which group.Wait cancels
 	}
 
 	for i, p := range pairs {
@@ -429,10 +430,12 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 			found.absent = append(found.absent, shared)
 		case len(sources) > 1:
 			found.NotCompared = append(found.NotCompared, fmt.Sprintf(
-				"topics %s share the target topic %s (a fan-in) and cannot be compared", human.And(sources), shared))
+				"topics %s share the target topic %s (a fan-in) and cannot be compared", human.And(sources), shared,
+			))
 		case v.Route.Loops == config.LoopsDrop:
 			found.NotCompared = append(found.NotCompared, fmt.Sprintf(
-				"topic %s interleaves the records of several clusters (route.loops is drop) and cannot be compared", shared))
+				"topic %s interleaves the records of several clusters (route.loops is drop) and cannot be compared", shared,
+			))
 		case fanIn != "":
 			found.NotCompared = append(found.NotCompared, fanIn)
 		default:

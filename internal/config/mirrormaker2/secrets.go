@@ -99,7 +99,7 @@ func (s *source) field(parent reflect.Value, i int, keys []string) []*yaml.Node 
 	if name == "" || name == "-" || v.IsZero() {
 		return nil
 	}
-	if secret, ok := v.Interface().(cluster.Secret); ok && parent.FieldByName(field.Name+"File").IsValid() && s.isFile(secret.Reveal()) {
+	if secret, ok := reflect.TypeAssert[cluster.Secret](v); ok && parent.FieldByName(field.Name+"File").IsValid() && s.isFile(secret.Reveal()) {
 		return []*yaml.Node{scalar(name + "_file"), quoted(s.text(s.file(secret.Reveal()), keys, false))}
 	}
 	return []*yaml.Node{scalar(name), s.encode(v, append(slices.Clip(keys), name))}

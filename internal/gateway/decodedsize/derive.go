@@ -22,7 +22,7 @@ func derive(like Message) (*layout, error) {
 	root := prober{message: message}.layoutOf(value)
 
 	for elements := range 3 {
-		s := scanner{Reader: kbin.Reader{Src: Example(like, elements).AppendTo(nil)}, flexible: like.IsFlexible()}
+		s := scanner{Src: Example(like, elements).AppendTo(nil), flexible: like.IsFlexible()}
 		s.scan(root)
 		if !s.Ok() || len(s.Src) > 0 {
 			return nil, fmt.Errorf("cannot derive the layout of %T version %d", like, like.GetVersion())

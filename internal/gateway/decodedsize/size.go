@@ -66,7 +66,7 @@ func Of(message Message, body []byte) (int, error) {
 		layouts.Store(key, root)
 	}
 
-	s := scanner{Reader: kbin.Reader{Src: body}, flexible: message.IsFlexible()}
+	s := scanner{Src: body, flexible: message.IsFlexible()}
 	s.scan(root)
 	if !s.Ok() {
 		return 0, ErrMalformed

@@ -18,17 +18,13 @@ var ErrNoAuthorizer = errors.New("the cluster has no authorizer (SECURITY_DISABL
 
 func (b Binding) creation() *sarama.AclCreation {
 	creation := &sarama.AclCreation{
-		Resource: sarama.Resource{
-			ResourceType:        sarama.AclResourceType(b.Resource),
-			ResourceName:        b.Name,
-			ResourcePatternType: sarama.AclPatternLiteral,
-		},
-		Acl: sarama.Acl{
-			Principal:      b.Principal,
-			Host:           b.Host,
-			Operation:      sarama.AclOperation(b.Operation),
-			PermissionType: sarama.AclPermissionAllow,
-		},
+		ResourceType:        sarama.AclResourceType(b.Resource),
+		ResourceName:        b.Name,
+		ResourcePatternType: sarama.AclPatternLiteral,
+		Principal:           b.Principal,
+		Host:                b.Host,
+		Operation:           sarama.AclOperation(b.Operation),
+		PermissionType:      sarama.AclPermissionAllow,
 	}
 	if b.Prefixed {
 		creation.ResourcePatternType = sarama.AclPatternPrefixed
@@ -54,13 +50,11 @@ func (c *Client) Bindings(ctx context.Context) (Bindings, error) {
 			return Bindings{}, err
 		}
 		request := &sarama.DescribeAclsRequest{
-			Version: 2,
-			AclFilter: sarama.AclFilter{
-				ResourceType:              sarama.AclResourceAny,
-				ResourcePatternTypeFilter: sarama.AclPatternAny,
-				Operation:                 sarama.AclOperationAny,
-				PermissionType:            sarama.AclPermissionAny,
-			},
+			Version:                   2,
+			ResourceType:              sarama.AclResourceAny,
+			ResourcePatternTypeFilter: sarama.AclPatternAny,
+			Operation:                 sarama.AclOperationAny,
+			PermissionType:            sarama.AclPermissionAny,
 		}
 
 		response, err := broker.DescribeAcls(request) // this lowers request.Version to the broker's version

@@ -277,8 +277,8 @@ func TestClientReconnects(t *testing.T) {
 	require.Contains(t, topics, "back")
 }
 
-// If the connections fail between two calls, the second call opens a new session and succeeds.
-func TestClientReplacesStaleSession(t *testing.T) {
+// If the connections fail between two calls, the second call succeeds.
+func TestClientReplacesFailedConnections(t *testing.T) {
 	t.Parallel()
 	_, client := newCluster(t, nil)
 	opened := make(chan net.Conn, 100)
@@ -291,7 +291,6 @@ func TestClientReplacesStaleSession(t *testing.T) {
 	}
 	_, err := partitionCounts(program.WithHost(t.Context(), program.Host{Dial: dial}), client)
 	require.NoError(t, err)
-	first := client.current.dialer
 	require.NotEmpty(t, opened)
 	for len(opened) > 0 {
 		conn := <-opened
@@ -300,7 +299,6 @@ func TestClientReplacesStaleSession(t *testing.T) {
 
 	_, err = partitionCounts(t.Context(), client)
 	require.NoError(t, err)
-	require.NotSame(t, first, client.current.dialer)
 }
 
 // silentHost returns a context in which every broker accepts connections and never responds. The connections ignore

@@ -36,7 +36,7 @@ func (c Config) TLSConfig() (*tls.Config, error) {
 		out.GetClientCertificate = c.clientCertificate
 	}
 	if c.TLS.SkipHostname {
-		out.InsecureSkipVerify = true // VerifyConnection verifies the chain, without the host name
+		out.InsecureSkipVerify = true //nolint:gosec // VerifyConnection verifies the chain, without the host name
 		out.VerifyConnection = func(state tls.ConnectionState) error { return verifyChain(state, roots) }
 	}
 	return out, nil

@@ -25,7 +25,8 @@ import (
 // repartitionSuffix also matches the two topics of a named and of an unnamed foreign-key join. The names are those of
 // StreamsResetter.matchesInternalTopicFormat in Kafka.
 var repartitionSuffix = regexp.MustCompile(
-	`-(repartition|subscription-(registration|response)-topic|KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic)$`)
+	`-(repartition|subscription-(registration|response)-topic|KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic)$`,
+)
 
 // IsRepartition reports whether a topic has the name of a repartition topic.
 func IsRepartition(topic string) bool { return repartitionSuffix.MatchString(topic) }

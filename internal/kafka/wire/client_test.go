@@ -445,7 +445,7 @@ func TestLogOffsetsOfAGrowingPartitionShowOnlyRealTransactions(t *testing.T) {
 	})
 
 	got := c.LogOffsets(t.Context(), map[route.Partition]int32{plain: 0, blocked: 0})
-	require.Equal(t, LogOffsets{LogOffsets: route.LogOffsets{LastStable: 40, End: 40}}, got[plain])
+	require.Equal(t, LogOffsets{LastStable: 40, End: 40}, got[plain])
 	require.EqualValues(t, firstOfTransaction, got[blocked].LastStable)
 	require.Greater(t, got[blocked].End, got[blocked].LastStable)
 }

@@ -26,8 +26,7 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 	conn := newConn(ctx, nc, broker, addr, c)
 	if err = c.setUp(ctx, conn); err != nil {
 		conn.Close()
-		var known *LinkError
-		if errors.As(err, &known) {
+		if _, ok := errors.AsType[*LinkError](err); ok {
 			return nil, err
 		}
 		return nil, link(opConnect, err)

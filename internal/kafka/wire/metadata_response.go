@@ -54,7 +54,7 @@ const (
 
 // ReadFrom implements kmsg.Response.
 func (m *metadataResponse) ReadFrom(src []byte) error {
-	r := &fieldReader{Reader: kbin.Reader{Src: src}, flexible: m.IsFlexible()}
+	r := &fieldReader{Src: src, flexible: m.IsFlexible()}
 	if m.Version >= metadataThrottle {
 		m.ThrottleMillis = r.Int32()
 	}

@@ -46,12 +46,13 @@ func drawMetadataTopic(t *rapid.T) kmsg.MetadataResponseTopic {
 
 // decodedByKmsg converts a topic that kmsg has decoded.
 func decodedByKmsg(topic *kmsg.MetadataResponseTopic) decodedTopic {
-	out := decodedTopic{name: *topic.Topic, errorCode: topic.ErrorCode, TopicMetadata: TopicMetadata{
+	out := decodedTopic{
+		name: *topic.Topic, errorCode: topic.ErrorCode,
 		ID:         topic.TopicID,
 		Internal:   topic.IsInternal,
 		Operations: Operations(topic.AuthorizedOperations),
 		Partitions: []PartitionMetadata{},
-	}}
+	}
 	for _, p := range topic.Partitions {
 		out.Partitions = append(out.Partitions, PartitionMetadata{
 			Partition:   p.Partition,

@@ -91,7 +91,8 @@ func (l Limits) Validate() error {
 	}
 	if l.MemoryCapacity == 0 && l.OverflowCapacity == 0 {
 		errs = append(errs, errors.New(
-			`memory_capacity "0": must be at least 1 if overflow_capacity is 0, or the queue cannot hold anything`))
+			`memory_capacity "0": must be at least 1 if overflow_capacity is 0, or the queue cannot hold anything`,
+		))
 	}
 	return errors.Join(errs...)
 }

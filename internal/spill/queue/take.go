@@ -79,8 +79,7 @@ func (t *Take) takenLocked(item Item) {
 // does not change which item is next.
 func (t *Take) nextOnDisk(at route.Offset) (Item, error) {
 	item, err := t.readAt(at)
-	var c *Corruption
-	if errors.As(err, &c) {
+	if c, ok := errors.AsType[*Corruption](err); ok {
 		t.skipCorrupt(c)
 		return Item{}, c
 	}

@@ -22,12 +22,12 @@ func offlineTerm() *Leadership {
 
 // found simulates a successful read of a record. The znode is owned by the session named in the record.
 func found(path string, r *Record) readResult {
-	return readResult{znodeRef: znodeRef{path: path}, exists: true, record: r, stat: Stat{Owner: r.Simple[keySessionID]}}
+	return readResult{path: path, exists: true, record: r, stat: Stat{Owner: r.Simple[keySessionID]}}
 }
 
 // listed returns the result of listing a directory.
 func listed(path string, names ...string) readResult {
-	return readResult{znodeRef: znodeRef{path: path, dir: true}, exists: true, names: names}
+	return readResult{path: path, dir: true, exists: true, names: names}
 }
 
 func liveRecord(name, session string) *Record {

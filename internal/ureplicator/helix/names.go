@@ -133,8 +133,11 @@ func (c Cluster) liveInstance(i string) string      { return c.join("LIVEINSTANC
 func (c Cluster) instances() string                 { return c.join("INSTANCES") }
 func (c Cluster) messages(i string) string          { return c.join("INSTANCES", i, "MESSAGES") }
 func (c Cluster) message(i, id string) string       { return c.join("INSTANCES", i, "MESSAGES", id) }
-func (c Cluster) currentStates(i string) string     { return c.join("INSTANCES", i, "CURRENTSTATES") }
-func (c Cluster) sessionStates(i, s string) string  { return c.join("INSTANCES", i, "CURRENTSTATES", s) }
+
+func (c Cluster) currentStates(i string) string { return c.join("INSTANCES", i, "CURRENTSTATES") }
+
+func (c Cluster) sessionStates(i, s string) string { return c.join("INSTANCES", i, "CURRENTSTATES", s) }
+
 func (c Cluster) currentState(i, s, r string) string {
 	return c.join("INSTANCES", i, "CURRENTSTATES", s, r)
 }

@@ -51,7 +51,7 @@ type messageResult struct {
 func (t *participantSession) startJobsLocked(ctx context.Context, m *Message, d decision) {
 	u := &activeMessage{message: m, open: len(d.valid) + len(d.invalid)}
 	for i, p := range append(d.valid, d.invalid...) {
-		j := &job{Transition: Transition{Partition: p, From: m.From, To: m.To}, parent: u, invalid: i >= len(d.valid)}
+		j := &job{Partition: p, From: m.From, To: m.To, parent: u, invalid: i >= len(d.valid)}
 		t.jobs[p] = j
 		t.work.Go(func() { t.runJob(ctx, j) })
 	}

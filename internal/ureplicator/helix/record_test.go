@@ -222,7 +222,7 @@ func FuzzDecodeRecord(f *testing.F) {
 func TestValidateReportsAllErrors(t *testing.T) {
 	t.Parallel()
 	cfg := ParticipantConfig{
-		Config: Config{ZooKeeper: "zk", Cluster: "a/b"}, Instance: "",
+		ZooKeeper: "zk", Cluster: "a/b", Instance: "",
 	}
 	require.Regexp(t, `^cluster: "a/b": .*\nsession_timeout: 0s: .*\ninstance: "": .*$`, cfg.Validate())
 	cfg = DefaultParticipantConfig()

@@ -306,8 +306,8 @@ const (
 	// unprotected too, and the check reads those first.
 	auditLimit = 2000
 
-	auditRetryMin = time.Second
-	auditRetryMax = time.Minute
+	minAuditRetry = time.Second
+	maxAuditRetry = time.Minute
 )
 
 // Audit logs warnings about nodes and connections that are unprotected although authentication is configured. It does
@@ -332,7 +332,7 @@ func (t Tree) audit(ctx context.Context, log hclog.Logger) {
 		log.Warn("the ZooKeeper password is sent in clear text because TLS is not configured", "key", t.Security.tlsKey())
 	}
 
-	retry := backoff.New(auditRetryMin, auditRetryMax)
+	retry := backoff.New(minAuditRetry, maxAuditRetry)
 	for {
 		report, err := t.Inspect(ctx, auditLimit)
 		if len(report.Open) > 0 {

@@ -137,7 +137,8 @@ func (s *Store) parseEntry(partition route.Partition, offsetNode, checkpointNode
 			Path: s.paths.offsetPath(partition),
 			Err: fmt.Errorf(
 				"%w: %s exists, but the offset znode does not; create it with the source offset to resume from",
-				offsets.ErrMissing, s.paths.checkpointPath(partition)),
+				offsets.ErrMissing, s.paths.checkpointPath(partition),
+			),
 		}
 		return loaded
 	}
@@ -223,7 +224,8 @@ func (s *Store) markMissing(ctx context.Context, entries map[route.Partition]ent
 				Path: s.paths.offsetPath(partition),
 				Err: fmt.Errorf(
 					"%w: the partition is listed in %s; create the offset znode with the source offset to resume from",
-					offsets.ErrMissing, s.paths.topic(partition.Topic)),
+					offsets.ErrMissing, s.paths.topic(partition.Topic),
+				),
 			}
 		}
 		entries[partition] = stored

@@ -166,7 +166,7 @@ func (c apiCaller) report(ctx context.Context, report *clientswitch.Report) (dir
 func forgeSwitch(t *target) forgery {
 	var sequences []clientswitch.Sequence
 	for _, id := range t.producers {
-		sequences = append(sequences, clientswitch.Sequence{Producer: clientswitch.Producer{ID: id}, Last: 1_000_000})
+		sequences = append(sequences, clientswitch.Sequence{ID: id, Last: 1_000_000})
 	}
 	return func(report *clientswitch.Report, directive *clientswitch.Directive) {
 		directive.Generation++
