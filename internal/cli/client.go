@@ -307,7 +307,7 @@ func number(value *int32, minimum int64) func(string) error {
 	return func(text string) error {
 		v, err := strconv.ParseInt(text, 10, 32)
 		if errors.Is(err, strconv.ErrRange) {
-			return err // flagError rewrites this error, as for other numeric flags
+			return errors.New("is out of range")
 		}
 		if err != nil || v < minimum {
 			return fmt.Errorf("must be an integer of at least %d", minimum)

@@ -351,7 +351,7 @@ var changingParts = []struct{ pattern, replacement string }{
 	{`, after [\d.]+s`, ", after DURATION"},
 	{`[\d.]+m?s ago`, "DURATION ago"},
 	{`UTC \(\d+ (s|min)\)`, "UTC (DURATION)"},
-	{`not replicated for \d+ s`, "not replicated for DURATION"},
+	{` for \d+ s\b`, " for DURATION"},
 	{`paused for [\d.]+s`, "paused for DURATION"},
 	{`(?m)^(Gateways: +)\S+:`, "${1}HOST:"},
 }
