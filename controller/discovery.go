@@ -73,13 +73,14 @@ func (d *Discoverer) run(ctx context.Context) {
 	cfg := d.config.Load()
 	delay := cfg.First
 	retry := minDiscoveryRetry
+	var pace pacer
 	for backoff.SleepOrWake(ctx, delay, d.wake) {
 		start := time.Now()
 		if err := d.discover(ctx); err != nil {
 			delay = min(retry, cfg.Interval)
 			retry = min(2*retry, maxDiscoveryRetry)
 		} else {
-			delay = max(cfg.Interval, backoffFactor*time.Since(start))
+			delay = pace.pauseAfter(time.Since(start), cfg.Interval)
 			retry = minDiscoveryRetry
 		}
 	}
@@ -380,11 +381,7 @@ func (d *Discoverer) withoutPromoted(
 	}
 	promoted, err := d.promoted.among(ctx, names)
 	if err != nil {
-		report.promoted = d.selection.report.Load().promoted
-		if len(found) == 0 {
-			return nil, nil
-		}
-		return nil, err
+		promoted = d.selection.report.Load().promoted // otherwise the promoted topics would be reported as not mirrored
 	}
 
 	report.promoted = promoted
@@ -395,6 +392,9 @@ func (d *Discoverer) withoutPromoted(
 	}
 	for name := range promoted {
 		delete(report.excluded, name)
+	}
+	if err != nil && len(found) > 0 {
+		return nil, err
 	}
 	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return promoted[topic.Name] }), nil
 }

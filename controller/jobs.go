@@ -101,9 +101,22 @@ func (l Loop) Start(ctx context.Context, _ func(error)) func() {
 	return func() { l(ctx) }
 }
 
-// backoffFactor is the minimum wait between two runs of a job, as a multiple of the duration of the last run. It keeps
-// the jobs from sending continuous requests to a slow ZooKeeper or Kafka cluster.
+// backoffFactor is the minimum wait between two runs of a job, as a multiple of the duration of a run. It keeps the jobs from
+// sending continuous requests to a slow ZooKeeper or Kafka cluster.
 const backoffFactor = 5
+
+// pacer calculates the pauses between the runs of a job.
+type pacer struct {
+	previous time.Duration // the duration of the previous run
+}
+
+// pauseAfter returns the pause after a run. The shorter of the last two runs counts. A single slow run has usually waited for the
+// replacement of a lost broker, and the job would otherwise rest for minutes after the cluster has recovered.
+func (p *pacer) pauseAfter(duration, interval time.Duration) time.Duration {
+	usual := min(duration, p.previous)
+	p.previous = duration
+	return max(interval, backoffFactor*usual)
+}
 
 // Periodic is a Job that calls a function at an interval. An error is reported, and does not stop the job.
 type Periodic struct {
@@ -115,12 +128,13 @@ type Periodic struct {
 // Start implements Job.
 func (p Periodic) Start(ctx context.Context, failed func(error)) func() {
 	return func() {
+		var pace pacer
 		for delay := p.First; backoff.Sleep(ctx, delay); {
 			start := time.Now()
 			if err := p.Do(ctx); err != nil && ctx.Err() == nil {
 				failed(err)
 			}
-			delay = max(p.Interval, backoffFactor*time.Since(start))
+			delay = pace.pauseAfter(time.Since(start), p.Interval)
 		}
 	}
 }

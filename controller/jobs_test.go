@@ -68,3 +68,13 @@ func TestJobsRunAfterAllHaveStartedAndAreAwaited(t *testing.T) {
 		require.InDelta(t, 3, testutil.ToFloat64(failures.WithLabelValues("failing")), 0, "an error does not stop a job")
 	})
 }
+
+func TestOnlyRepeatedSlowRunsDelayAJob(t *testing.T) {
+	t.Parallel()
+	var pace pacer
+	var pauses []float64
+	for _, seconds := range []int{0, 20, 0, 20, 30, 0} {
+		pauses = append(pauses, pace.pauseAfter(time.Duration(seconds)*time.Second, 10*time.Second).Seconds())
+	}
+	require.Equal(t, []float64{10, 10, 10, 10, 100, 10}, pauses)
+}

@@ -182,6 +182,14 @@ func (w *world) checkFailoverVerdict(read *forecast, result cutoverResult) {
 	w.verdictsCompared++
 	waiting := slices.DeleteFunc(slices.Clone(read.dryRun.Warnings), func(c condition) bool { return c.Effect == "warns" })
 	obstacles := without(codesOf(slices.Concat(read.dryRun.Blockers, waiting)), sourceReachable)
+
+	// The status accepts no risk. The command may accept one even at its first attempt, and then lists the blocker as a warning.
+	flags := w.cutoverFlags(read.kind, read.selection)
+	accepted := slices.DeleteFunc(slices.Clone(read.route.blockers), func(code string) bool {
+		return !slices.Contains(flags, riskOf(code)) || !slices.Contains(codesOf(read.dryRun.Warnings), code)
+	})
+	obstacles = append(obstacles, accepted...)
+
 	differing := disagreement(read.route.blockers, obstacles)
 	if !slices.ContainsFunc(w.selected(read.selection), (*topic).replicated) && bothFindNoTopic(read.route.blockers, obstacles) {
 		differing = ""
@@ -190,7 +198,7 @@ func (w *world) checkFailoverVerdict(read *forecast, result cutoverResult) {
 	case differing != "" || read.route.possible != (len(obstacles) == 0):
 		w.violate(12, "status-differs/"+differing, read.topic, "the status has the blockers %v, and the dry run has %v: %s",
 			read.route.blockers, obstacles, result.output)
-	case !read.route.possible && result.done:
+	case !read.route.possible && result.done && len(accepted) == 0:
 		w.violate(12, "impossible-but-done", read.topic, "the status had %v: %s", read.route.limits, result.output)
 	}
 }
