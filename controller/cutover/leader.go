@@ -38,6 +38,7 @@ type leader struct {
 	groups    groupSync
 	configs   ConfigSyncer
 	inventory Inventory
+	began     time.Time // the start of the term
 
 	// The stored state.
 	plans    *plan.Store[planData]
@@ -82,6 +83,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		groups:    groupSync{deps.Groups},
 		configs:   deps.Configs,
 		inventory: deps.Inventory,
+		began:     time.Now(),
 		pair: &directionPair{
 			isForward:     deps.Route.Direction == route.Forward,
 			opposite:      deps.loadedOpposite,
@@ -492,4 +494,18 @@ func (c gatewayCutovers) LostPromotions(ctx context.Context, allRoutes bool) ([]
 	listed, err := c.lineage.SelectedPromoted(ctx, allRoutes)
 	stored := c.records.Table().Promoted
 	return slices.DeleteFunc(listed, func(name string) bool { return stored[name] != nil }), err
+}
+
+// awaitBothTerms waits until this process also leads the opposite direction, if there is one. The two terms begin a moment apart, and
+// the first discovery could not tell which direction a new topic belongs to. The wait ends soon after the start of the term,
+// because the state of the opposite direction may be on a lost cluster.
+func (l *leader) awaitBothTerms(ctx context.Context) {
+	ctx, cancel := context.WithDeadline(ctx, l.began.Add(2*time.Second))
+	defer cancel()
+	for {
+		other, exists := l.pair.opposite()
+		if other != nil || !exists || !backoff.Sleep(ctx, 20*time.Millisecond) {
+			return
+		}
+	}
 }

@@ -449,6 +449,7 @@ func (m *Manager) Discovered(
 	if err != nil {
 		return nil, nil, err
 	}
+	current.awaitBothTerms(ctx)
 	return current.admission.discovered(ctx, standbys, copyOnly)
 }
 
