@@ -69,7 +69,7 @@ func limitByPartition(req kmsg.Request) (kmsg.Response, error, bool) { //nolint:
 // enforceMarkers rejects the batches of a producer epoch that a WriteTxnMarkers request has fenced. kfake appends such a
 // marker, but keeps the producer's epoch. The log decides, because the cluster may have rejected the request.
 func (s *scannedLogs) enforceMarkers(ctx context.Context) {
-	var marked sync.Map                                                   // its keys are markedProducers
+	var marked sync.Map // its keys are markedProducers
 	checkProduce := func(req kmsg.Request) (kmsg.Response, error, bool) {
 		if suspects := s.markedBatches(req, &marked); len(suspects) > 0 {
 			s.cluster.SleepControl(func() { s.rejectFenced(ctx, req, suspects) })
