@@ -113,7 +113,7 @@ func (f *flusher) syncConfigs(ctx context.Context, try *attempt) {
 		return err
 	})
 	if err != nil && try.memory.source.usedUp() { // the status reports any other error
-		try.notes.Add(finding.Of(status.SyncFailed), "the time for reading {source} is over, so the last synced values apply")
+		try.notes.Add(finding.Of(status.SyncFailed), "reading {source} has timed out, so the last synced values apply")
 	}
 }
 

@@ -140,8 +140,8 @@ func (c Context) describe(reason Reason, ruled ruling, facts []Fact) Finding {
 	}
 	found.Remedy = strings.NewReplacer("{to_source}", reason.ToSource, "{to_target}", reason.ToTarget).Replace(remedy)
 	found.Commands = cmdline.Commands(found.Remedy)
-	if found.Acceptable {
-		found.Remedy += " To continue anyway, add `--accept " + string(found.Risk) + "`."
+	if flag := "--accept " + string(found.Risk); found.Acceptable && !strings.Contains(found.Remedy, flag) {
+		found.Remedy += " To continue anyway, add `" + flag + "`."
 	}
 	return found
 }

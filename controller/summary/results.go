@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -150,10 +151,12 @@ func (c *Context) strandedOf(plan *cutover.Plan) string {
 	target := cluster(c.Target)
 	findings := slices.Concat(plan.Blockers, plan.Warnings)
 	inexact := hasFinding(findings, status.CutoverInexact, status.CutoverRewound)
+	// A topic that waits for the source has not been measured, so the report lacks its partitions.
+	unread := slices.ContainsFunc(findings, func(f finding.Finding) bool { return f.Code.DegradesSource() })
 	switch {
 	case !kept:
 		return ""
-	case unknown || stranded > 0 && inexact:
+	case unknown || unread || stranded > 0 && inexact:
 		return sentence(source + " may have records that were never mirrored to " + target + "; their number is unknown")
 	case stranded > 0:
 		return sentence(source + " keeps up to " + human.Plural(stranded, "record") + " that never reached " + target)

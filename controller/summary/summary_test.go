@@ -274,6 +274,14 @@ func TestAnOutageAloneHasNoException(t *testing.T) {
 	}
 }
 
+func TestStrandedRecordsAreUnknownWhilePartitionsOfTheSourceAreUnavailable(t *testing.T) {
+	c := small()
+	plan := c.plan(cutover.Failback, planstate.Planned)
+	require.NotContains(t, strings.Join(Lines(ofPlan(plan)), "\n"), "unknown")
+	plan.Warnings = c.findings(finding.Waits, status.SourcePartitionOffline)
+	require.Contains(t, strings.Join(Lines(ofPlan(plan)), "\n"), "unknown")
+}
+
 // The texts are those of the catalogue, so the test also fails if its remedies become too long.
 func TestHundredProblemsFitOnTwoScreens(t *testing.T) {
 	c := large()

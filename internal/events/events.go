@@ -147,7 +147,8 @@ const (
 
 // Routes and processes.
 const (
-	// A cluster, a broker or the stored state has failed for several seconds. Correct the cause in `reason`.
+	// A cluster, a broker or the stored state has failed for several seconds. It is a warning if Kafka may repair the fault by itself.
+	// Otherwise, correct the cause in `reason`.
 	RouteDegraded Type = "route_degraded"
 	// The worker reaches both clusters, their brokers and the stored state again, and both clusters accept writes.
 	RouteRecovered Type = "route_recovered"

@@ -180,7 +180,8 @@
   grace: true
   summary: a broker of {source} is unreachable
   remedy: >-
-    Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
+    Kafka moves the partitions of a lost broker within a minute. If this lasts longer, restore the brokers that are down, or
+    correct their advertised listeners; `causeway check` tests each address.
     If {source} cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
   explains: [transaction_stalled, group_sync_failed, sync_failed] # the broker may be a coordinator
@@ -639,7 +640,7 @@
   grace: true
   summary: requests to {source} fail
   remedy: >-
-    Repair {source} as the error in the message suggests. Mirroring resumes by itself. If it cannot be repaired, run
+    If this lasts over a minute, repair {source} as the error suggests. Mirroring resumes by itself. If it cannot be repaired, run
     `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
   records: true

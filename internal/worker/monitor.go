@@ -68,9 +68,13 @@ func announce(log *events.Log, wasDegraded bool, conditions []status.Condition, 
 	switch {
 	case degraded && !wasDegraded:
 		cause := status.Group(outages, cmdline.Scope{}, time.Time{})[0]
+		severity := events.Error
+		if cause.Code.Entry().Grace { // Kafka may still repair it, so the status also begins with a warning
+			severity = events.Warning
+		}
 		log.Emit(events.Event{
 			Type:     events.RouteDegraded,
-			Severity: events.Error,
+			Severity: severity,
 			Message:  "route degraded: " + cause.Summary,
 			Reason:   cause.Message,
 		})
