@@ -17,6 +17,7 @@ import (
 func (r *round) publish() *Status {
 	term := r.term
 	status := &Status{Interval: r.cfg.Interval, Round: r.start, Groups: make([]Group, 0, len(r.names))}
+	status.WithoutSource = r.req.WithoutSource
 	if r.cutovers.Ended {
 		term.staying = nil
 		term.listed = r.start

@@ -225,6 +225,8 @@ type Status struct {
 	Tolerated bool
 	// Outdated is set by a caller that has needed a later round, and has stopped waiting for it.
 	Outdated bool
+	// WithoutSource is Request.WithoutSource of the round. A Stale group is then no evidence of a fault of the source.
+	WithoutSource bool
 	// Unmatched describes the include patterns that select no group.
 	Unmatched []string
 	Groups    []Group // sorted by name

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
 func TestWorkerStateAndReason(t *testing.T) {

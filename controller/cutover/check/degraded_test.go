@@ -30,6 +30,10 @@ func TestRefusedFailoverAdvisesAPromoteOnlyIfOneCouldFinish(t *testing.T) {
 			Partitions:    []groupsync.Partition{{Topic: "orders"}},
 		}}}
 	}
+	slowRound := func(o *observe.Observation) {
+		withoutCoordinator(o)
+		o.Groups.WithoutSource = true
+	}
 
 	const (
 		planned = "causeway promote --reverse --to b --topics 'orders|bills'"
@@ -48,6 +52,7 @@ func TestRefusedFailoverAdvisesAPromoteOnlyIfOneCouldFinish(t *testing.T) {
 		"no leader":                  {unread(kerr.LeaderNotAvailable), forced},
 		"a leader does not respond":  {unread(context.DeadlineExceeded), forced},
 		"a coordinator is not there": {withoutCoordinator, forced},
+		"group sync was too slow":    {slowRound, planned},
 	} {
 		observed := drained()
 		test.change(observed)

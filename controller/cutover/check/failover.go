@@ -42,6 +42,14 @@ func sourceReachable(observed *observe.Observation) (found finding.Set) {
 		found.Add(reachable.In(status.CaseDegraded), describeFault(faults, &faults[max(0, cause)]))
 		return found
 	}
+
+	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
+		// A promote waits for such a group; see riskAfterDrain. A source with many groups may just have been too slow for the failover.
+		if group.Stale() && !observed.Groups.WithoutSource {
+			found.Add(reachable.In(status.CaseDegraded), "the offsets of a group cannot be read: "+group.SourceFailure.Reason)
+			return found
+		}
+	}
 	found.Add(reachable, "")
 	return found
 }
