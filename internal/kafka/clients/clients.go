@@ -29,6 +29,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -156,7 +157,10 @@ func (s *Set) Close() {
 // appended to the default client ID, so that the brokers' logs and quotas can tell these clients from the data path.
 // The client inherits the values of ctx, but not its cancellation.
 func NewFranz(ctx context.Context, cfg cluster.Config, purpose string, more ...kgo.Opt) (*kgo.Client, error) {
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return cfg.Dial(ctx, address) }
+	host := program.HostOf(ctx) // franz-go sends some requests with context.Background
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		return cfg.Dial(program.WithHost(ctx, host), address)
+	}
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(cfg.Bootstrap...), kgo.ClientID(cluster.DefaultClientID + "-" + purpose), kgo.Dialer(dial),
 	}
