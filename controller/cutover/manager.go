@@ -1,7 +1,6 @@
 package cutover
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
@@ -179,14 +179,23 @@ func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
 }
 
 // holderOf returns the term that has a plan. The route's name selects this direction before the failback of the
-// opposite direction has ended.
+// opposite direction has ended. This direction also gets its copy of the finished plan just before the original ends, and
+// would refuse the next cutover until then.
 func (m *Manager) holderOf(ctx context.Context, id string) (*leader, error) {
 	current, err := m.leading(ctx)
-	if err != nil || current.plans.List().Get(id) != nil {
-		return current, err
+	if err != nil {
+		return nil, err
 	}
-	opposite, _ := m.deps.Opposite.Manager()
-	return cmp.Or(opposite.loaded(), current), nil
+	manager, _ := m.deps.Opposite.Manager()
+	opposite := manager.loaded()
+	if opposite == nil {
+		return current, nil
+	}
+	original := opposite.plans.List().Get(id)
+	if current.plans.List().Get(id) == nil || original != nil && original.State == planstate.Running {
+		return opposite, nil
+	}
+	return current, nil
 }
 
 // Placement lists the mirrored and the promoted topics. It contacts the source only if discover is true, and then

@@ -201,7 +201,7 @@ func TestInventoryOfRealBrokers(t *testing.T) {
 	require.NoError(t, source.Client(t).ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr())
 	source.Client(t, kgo.ConsumerGroup("classic"), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())
 	source.Client(t, kgo.ConsumerGroup("kip848"), kgo.ConsumeTopics(topic), kgo.ConsumeRegex(), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
-	source.SetTopicConfig(t, topic, "min.insync.replicas", "2")
+	source.SetTopicConfig(t, topic, "max.message.bytes", "5000000")
 	require.NoError(t, j.deps.Source.Groups.CommitGroup(ctx, "audit", groups.Offsets{{Topic: topic}: {}}, false))
 	source.Client(t, kgo.ShareGroup("queue"), kgo.ConsumeTopics(topic))
 	require.Empty(t, j.deps.Source.Admin.CreateBindings(ctx, acls("allow app write transactional_id tx")))
