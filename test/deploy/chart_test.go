@@ -101,7 +101,8 @@ func TestChartCommandsMirrorRecords(t *testing.T) {
 	cluster, together := newRenderedChart(t, "cluster"), newLab(t, "together")
 	require.ElementsMatch(t, []string{"check", "controller", "worker"}, slices.Collect(maps.Keys(cluster.commands)))
 	output := cluster.localHost(t, together, "check-0").run(t, cluster.commands["check"]).OK(t)
-	require.Len(t, regexp.MustCompile(`(?m)^warning `).FindAllString(output, -1), 2, output)
+	require.Len(t, regexp.MustCompile(`(?m)^warning `).FindAllString(output, -1), 3, output)
+	require.Contains(t, output, "(zookeeper_site_unknown)", "these values do not declare the site")
 	require.Equal(t, 2, strings.Count(output, "warning  coordination.auth "), "these values leave ZooKeeper open")
 	for _, name := range []string{"controller", "worker"} { // the controller must be ready without a worker
 		cluster.localHost(t, together, name+"-0").startPod(t, name, cluster.commands[name])

@@ -163,7 +163,7 @@ controller: {lag_interval: 500ms}
 `, a.Bootstrap()[0], b.Bootstrap()[0]))
 	m.Start()
 	app.members = []*harness.Process{m}
-	app.awaitStandby(status.ConfigDiffers) // for app-audit
+	app.awaitStandby() // app-audit has only one replica on the source too
 	app.requireStandby(b)
 	app.awaitConfigs(b, unlimited)
 	partial := app.command(t, "promote", "--dry-run", "--topics", tenantTopic+",app-audit")
@@ -181,12 +181,14 @@ controller: {lag_interval: 500ms}
 	}
 	require.Equal(t, planned.Changes, report.Changes)
 	require.Empty(t, warning(&report, status.PrefixNotReleased))
-	require.Regexp(t, `min.insync.replicas=3 [^,;=]*app-audit`, warning(&report, status.ConfigDiffers))
+	for _, change := range report.Changes { // the copy of app-audit would reject every record
+		require.False(t, change.Name == topicconfig.MinInsyncReplicas && change.Desired == "3" && change.Status == string(metasync.Applied))
+	}
 	app.awaitConfigs(b, configs)
 	app.command(t, "cutovers", "undo")
 	app.awaitConfigs(b, unlimited)
 	app.requireStandby(b)
-	app.awaitStandby(status.UncleanElectionEnabled, status.ConfigDiffers) // the promote has copied the config
+	app.awaitStandby(status.UncleanElectionEnabled) // the promote has copied the config
 	app.command(t, "promote")
 	app.work(b)
 

@@ -96,7 +96,10 @@ func newSite(t *testing.T) *site {
 		}
 	}
 	source, target := strings.Join(s.active.Bootstrap(), ","), s.standby.Bootstrap()[0]
-	require.NoError(t, s.StartMirror(t.Context(), "--source", strings.Join(s.active.ProxyBootstrap(), ","), "--target", target,
+	config := filepath.Join(t.TempDir(), "causeway.yaml") // the target's single replica is intended
+	require.NoError(t, os.WriteFile(config, []byte("route: {topics: {replication_factor: 1}}\n"), 0o600))
+	require.NoError(t, s.StartMirror(t.Context(), "--config", config,
+		"--source", strings.Join(s.active.ProxyBootstrap(), ","), "--target", target,
 		"--topics", eventsTopic+","+paymentsTopic+",.*-streams-.*", "--groups", ".*"))
 	var err error
 	s.bootstrap, err = s.StartBalanced(t.Context(), "--upstream", source, "--target-upstream", target)

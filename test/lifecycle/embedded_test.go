@@ -171,6 +171,11 @@ func withOneReplica(header []byte, request kmsg.CreateTopicsRequest) []byte {
 	for i := range request.Topics {
 		request.Topics[i].ReplicationFactor = min(request.Topics[i].ReplicationFactor, 1)
 	}
+	return frameOf(header, &request)
+}
+
+// frameOf returns the frame of a changed request. header begins with the size of the original frame.
+func frameOf(header []byte, request kmsg.Request) []byte {
 	frame := request.AppendTo(slices.Clone(header))
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
 	return frame
@@ -209,6 +214,10 @@ func (e *embedded) serveRequest(client, fake net.Conn) error {
 	}
 	if create, ok := request.(*kmsg.CreateTopicsRequest); ok {
 		frame = withOneReplica(frame[:len(frame)-len(r.Src)], *create)
+	}
+	if versions, ok := request.(*kmsg.ApiVersionsRequest); ok && versions.NodeID > 0 {
+		versions.NodeID = 0 // see addBrokers; from v5, a broker rejects a connection that is meant for another broker
+		frame = frameOf(frame[:len(frame)-len(r.Src)], versions)
 	}
 	var response kmsg.Response
 	if id != nil && strings.HasPrefix(*id, clientPrefix) {
