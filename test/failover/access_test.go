@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -181,9 +182,10 @@ controller: {lag_interval: 500ms}
 	}
 	require.Equal(t, planned.Changes, report.Changes)
 	require.Empty(t, warning(&report, status.PrefixNotReleased))
-	for _, change := range report.Changes { // the copy of app-audit would reject every record
-		require.False(t, change.Name == topicconfig.MinInsyncReplicas && change.Desired == "3" && change.Status == string(metasync.Applied))
-	}
+	audit, err := kadm.NewClient(b.Client(t)).DescribeTopicConfigs(t.Context(), "app-audit")
+	require.NoError(t, err)
+	i := slices.IndexFunc(audit[0].Configs, func(c kadm.Config) bool { return c.Key == topicconfig.MinInsyncReplicas })
+	require.NotEqual(t, "3", audit[0].Configs[i].MaybeValue(), "the copy has fewer replicas")
 	app.awaitConfigs(b, configs)
 	app.command(t, "cutovers", "undo")
 	app.awaitConfigs(b, unlimited)
