@@ -149,7 +149,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = srv.Close() // a client that stops reading must not block the shutdown
 	}
-	_ = <-served // always http.ErrServerClosed
+	<-served //nolint:errcheck // always http.ErrServerClosed
 	return err
 }
 

@@ -68,7 +68,7 @@ func (app *tenant) work(on *kafkatest.Cluster) {
 	t, config := app.t, app.javaConfig(on)
 	app.sent++
 	admin, value := kadm.NewClient(app.client(on)), fmt.Sprint("app-", app.sent)
-	testkit.Await(t, func() error { _, err := admin.CreateTopic(t.Context(), 1, -1, nil, value); return err })
+	testkit.Await(t, func() error { _, err := admin.CreateTopic(t.Context(), 1, 1, nil, value); return err })
 	testkit.Await(t, func() error {
 		_, _, err := app.client(on, kgo.TransactionalID("app-probe")).ProducerID(t.Context())
 		return err
