@@ -105,6 +105,7 @@ func TestPeerTransportReloadsCAFile(t *testing.T) {
 	get := func() error {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/healthz", http.NoBody)
 		require.NoError(t, err)
+		r.Close = true // the file is read for each new connection
 		resp, err := peers.RoundTrip(r)
 		if err == nil {
 			require.Equal(t, http.StatusOK, resp.StatusCode)
@@ -118,7 +119,6 @@ func TestPeerTransportReloadsCAFile(t *testing.T) {
 	trust(ca)
 	require.NoError(t, get())
 	require.NoError(t, os.WriteFile(file, []byte("none"), 0o600))
-	peers.CloseIdleConnections()
 	require.ErrorContains(t, get(), "PEM")
 }
 

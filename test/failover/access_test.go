@@ -116,6 +116,15 @@ func (app *tenant) awaitConfigs(on *kafkatest.Cluster, want map[string]string) {
 	})
 }
 
+// requireWritableAudit requires that a cutover has not given the copy of app-audit a min.insync.replicas above its replicas.
+func (app *tenant) requireWritableAudit(on *kafkatest.Cluster) {
+	described, err := kadm.NewClient(on.Client(app.t)).DescribeTopicConfigs(app.t.Context(), "app-audit")
+	require.NoError(app.t, err)
+	configs := described[0].Configs
+	i := slices.IndexFunc(configs, func(c kadm.Config) bool { return c.Key == topicconfig.MinInsyncReplicas })
+	require.NotEqual(app.t, "3", configs[i].MaybeValue())
+}
+
 // awaitStandby waits until the mirror has copied everything, and a failover has exactly the given problems.
 func (app *tenant) awaitStandby(want ...status.Code) {
 	app.members[0].API().AwaitCaughtUp("")
@@ -182,10 +191,7 @@ controller: {lag_interval: 500ms}
 	}
 	require.Equal(t, planned.Changes, report.Changes)
 	require.Empty(t, warning(&report, status.PrefixNotReleased))
-	audit, err := kadm.NewClient(b.Client(t)).DescribeTopicConfigs(t.Context(), "app-audit")
-	require.NoError(t, err)
-	i := slices.IndexFunc(audit[0].Configs, func(c kadm.Config) bool { return c.Key == topicconfig.MinInsyncReplicas })
-	require.NotEqual(t, "3", audit[0].Configs[i].MaybeValue(), "the copy has fewer replicas")
+	app.requireWritableAudit(b)
 	app.awaitConfigs(b, configs)
 	app.command(t, "cutovers", "undo")
 	app.awaitConfigs(b, unlimited)
@@ -207,10 +213,10 @@ controller: {lag_interval: 500ms}
 	app.awaitConfigs(b, unlimited)
 	app.requireStandby(b)
 
-	app.awaitStandby(status.UncleanElectionEnabled, status.ConfigDiffers)
+	app.awaitStandby(status.UncleanElectionEnabled)
 	require.NoError(t, a.Broker(0).Kill())
-	report = app.command(t, "failover")
-	require.Regexp(t, `min.insync.replicas=3 [^,;=]*app-audit`, warning(&report, status.ConfigDiffers))
+	app.command(t, "failover")
+	app.requireWritableAudit(b)
 	app.awaitConfigs(b, configs)
 	app.work(b)
 }
