@@ -47,6 +47,7 @@ type company struct {
 	allowedCopies []string // the topics of other teams that the journey mirrors
 	jobs          []*simulation.Process
 	apps          map[string]*application // by group
+	performed     []performedStep
 }
 
 func newCompany(t *testing.T, threeBrokers bool) *company {
@@ -131,6 +132,7 @@ func (c *company) step(line string) string {
 		c.t.Fatalf("The step has fired the critical alerts [%s], and its line names [%s]. If a person must act, end the "+
 			"line with \"# pages\" and the alerts.\nIts output was: %s", fired, pages, &output)
 	}
+	c.performed = append(c.performed, performedStep{commands, terminalOutput(output.String())})
 	return withPlaceholders(output.String())
 }
 
@@ -360,8 +362,8 @@ var changingParts = []struct{ pattern, replacement string }{
 
 // withPlaceholders removes or replaces the changingParts.
 func withPlaceholders(output string) string {
-	host, _ := os.Hostname() // the ID of a process starts with it
-	output = regexp.MustCompile(`\b`+regexp.QuoteMeta(host)+`-\w{6}\b`).ReplaceAllString(output, "PROCESS")
+	host, _ := os.Hostname() // the ID of a process starts with it, or with "host" in a document
+	output = regexp.MustCompile(`\b(host|`+regexp.QuoteMeta(host)+`)-\w{6}\b`).ReplaceAllString(output, "PROCESS")
 
 	for _, part := range changingParts {
 		output = regexp.MustCompile(part.pattern).ReplaceAllString(output, part.replacement)

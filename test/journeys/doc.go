@@ -73,4 +73,10 @@
 //
 // The files omit the progress lines of commands and the throughput, because they vary between runs.
 // Prometheus scrapes each port from 8080 to 8083 of localhost once a process has listened on it.
+//
+// # Output in documents
+//
+// A code block with the fence "```console journey=NAME" shows steps of that journey. Write each step after "$ ", without
+// its "# pages" comment. The flag -update adds the output, and the journey fails when that output is out of date. The
+// steps on one page are in the journey's order: each is the first equal step after the previous one.
 package journeys

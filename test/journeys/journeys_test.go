@@ -20,14 +20,19 @@ func TestJourneys(t *testing.T) {
 	files, err := filepath.Glob("testdata/TestJourneys/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
+	documents := documentPaths(t)
 
 	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+		name := strings.TrimSuffix(filepath.Base(file), ".txt")
+		t.Run(name, func(t *testing.T) {
 			simulation.Test(t, func(t *testing.T) {
 				transcript := testkit.NewTranscript(t)
-				c := newCompany(t, strings.HasPrefix(filepath.Base(file), "brokers-"))
+				c := newCompany(t, strings.HasPrefix(name, "brokers-"))
 				transcript.Replay(c.step)
 				require.Empty(t, c.prometheus.firingAlerts(), "these critical alerts are still firing at the end of the journey")
+				for _, path := range documents {
+					checkExcerpts(t, path, name, c.performed)
+				}
 			})
 		})
 	}
@@ -49,19 +54,6 @@ func TestJourneysRunTheCommandsOfTheReadme(t *testing.T) {
 		runs := func(journey string) bool { return strings.Contains(journey, "\n"+command[1]) }
 		require.True(t, slices.ContainsFunc(journeys, runs), "no journey runs %s", command[1])
 	}
-}
-
-func TestGuideShowsTheOutputOfAJourney(t *testing.T) {
-	guide := readFile(t, "../../docs/guides/disaster-recovery.md")
-	_, shown, found := strings.Cut(guide, "```text\n$ causeway failover --to dca1 --dry-run\n")
-	require.True(t, found)
-	shown, _, _ = strings.Cut(shown, "```")
-	for _, part := range changingParts {
-		shown = regexp.MustCompile(part.pattern).ReplaceAllString(shown, part.replacement)
-	}
-
-	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-	require.Contains(t, words(readFile(t, "testdata/TestJourneys/outage.txt")), words(shown))
 }
 
 func readFile(t *testing.T, path string) string {
