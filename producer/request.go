@@ -74,11 +74,11 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 	trip := now.Sub(r.sent)
 	r.link.complete(r, now, trip, resp)
 	var f *route.PartitionError
-	result := response{resp: resp}
+	var result response
 	if err != nil {
 		f = classify(err)
 	} else {
-		result.count()
+		result = newResponse(resp)
 	}
 	for i := range r.items {
 		it := &r.items[i]
@@ -86,7 +86,7 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 		partitionErr := f
 		switch {
 		case partitionErr != nil:
-		case result.entries < len(r.items) && r.batchCount(it.slot.target) > 1:
+		case len(result) < len(r.items) && r.batchCount(it.slot.target) > 1:
 			// The request has two batches for this partition, so the result in the response could belong to either
 			// batch.
 			partitionErr = missingEntry()
@@ -164,46 +164,49 @@ func (r *request) batchCount(target route.Partition) (n int) {
 	return n
 }
 
-// response wraps a Produce response so that each partition entry is used for only one batch.
-type response struct {
-	resp    *kmsg.ProduceResponse
-	entries int
-	next    int // start of the next search; responses usually keep the request's order
+// response has the partition entries of a Produce response, sorted by partition. A broker returns them in the order of a
+// hash map, so a linear search would take seconds for a request with thousands of partitions.
+type response []responseEntry
+
+type responseEntry struct {
+	target route.Partition
+	result *kmsg.ProduceResponseTopicPartition // nil after a batch has used it
 }
 
-func (a *response) count() {
-	for i := range a.resp.Topics {
-		a.entries += len(a.resp.Topics[i].Partitions)
+func newResponse(resp *kmsg.ProduceResponse) (entries response) {
+	for i := range resp.Topics {
+		topic := &resp.Topics[i]
+		entries = slices.Grow(entries, len(topic.Partitions))
+		for j := range topic.Partitions {
+			result := &topic.Partitions[j]
+			entries = append(entries, responseEntry{route.Partition{Topic: topic.Topic, Partition: result.Partition}, result})
+		}
 	}
+	// The entries of two batches for one partition must keep their order.
+	slices.SortStableFunc(entries, func(a, b responseEntry) int { return a.target.Compare(b.target) })
+	return entries
 }
 
-// taken is a placeholder partition number. It marks an entry of a Produce response as used, so that the entry cannot
-// match a second batch.
-const taken = -1
-
-// take returns the base offset and the error of a batch, and marks its entry as used.
-func (a *response) take(client *wire.Client, it *item) (route.Offset, *route.PartitionError) {
+// take returns the base offset and the error of a batch. Each entry is used for only one batch.
+func (r response) take(client *wire.Client, it *item) (route.Offset, *route.PartitionError) {
 	target := it.slot.target
-	for k := range a.entries {
-		at := (a.next + k) % a.entries
-		t, i := 0, at
-		for i >= len(a.resp.Topics[t].Partitions) {
-			i -= len(a.resp.Topics[t].Partitions)
-			t++
-		}
-		if e := &a.resp.Topics[t].Partitions[i]; e.Partition == target.Partition && a.resp.Topics[t].Topic == target.Topic {
-			a.next = at + 1
-			e.Partition = taken
-			if e.ErrorCode == 0 {
-				if e.LogAppendTime > 0 {
-					it.slot.lane.HandleTimestamp(e.LogAppendTime)
-				}
-				return route.Offset(e.BaseOffset), nil
-			}
-			return route.Offset(e.BaseOffset), classify(client.ProduceError(target.Topic, e.ErrorCode))
-		}
+	i, _ := slices.BinarySearchFunc(r, target, func(e responseEntry, p route.Partition) int { return e.target.Compare(p) })
+	for i < len(r) && r[i].target == target && r[i].result == nil {
+		i++
 	}
-	return route.NoOffset, missingEntry()
+	if i == len(r) || r[i].target != target {
+		return route.NoOffset, missingEntry()
+	}
+
+	result := r[i].result
+	r[i].result = nil
+	if result.ErrorCode != 0 {
+		return route.Offset(result.BaseOffset), classify(client.ProduceError(target.Topic, result.ErrorCode))
+	}
+	if result.LogAppendTime > 0 {
+		it.slot.lane.HandleTimestamp(result.LogAppendTime)
+	}
+	return route.Offset(result.BaseOffset), nil
 }
 
 // missingEntry returns the error for a batch that has no entry in the response.

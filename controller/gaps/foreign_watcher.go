@@ -161,10 +161,11 @@ func (w *ForeignWatcher) saveProgress(ctx context.Context, observed *observe.Obs
 		return err
 	}
 
-	var parts []boundary.CutPartition
-	for _, p := range observed.Partitions {
-		if describesTarget(observed, p) {
-			parts = append(parts, observed.Cut(p))
+	parts := func(yield func(boundary.CutPartition) bool) {
+		for _, p := range observed.Partitions {
+			if describesTarget(observed, p) && !yield(observed.Cut(p)) {
+				return
+			}
 		}
 	}
 	return w.progress.save(ctx, parts, func(target route.Partition) route.Offset { return observed.Target.Of(target).Start })

@@ -3,6 +3,7 @@ package gaps
 import (
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -121,15 +122,14 @@ func (t *progressTable) prune(ctx context.Context, mirrored map[string]observe.T
 // save stores the rows that spare the next leader some work, so copying alone causes no write. start returns the log
 // start offset of a target partition.
 func (t *progressTable) save(
-	ctx context.Context, parts []boundary.CutPartition, start func(route.Partition) route.Offset,
+	ctx context.Context, parts iter.Seq[boundary.CutPartition], start func(route.Partition) route.Offset,
 ) error {
 	if err := t.load(ctx); err != nil {
 		return err
 	}
 
 	rows := map[string]progress{}
-	for i := range parts {
-		part := &parts[i]
+	for part := range parts {
 		t.mu.Lock()
 		now := validFor(t.current, &part.Checkpoint)
 		old := validFor(t.stored, &part.Checkpoint)

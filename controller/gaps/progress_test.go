@@ -1,6 +1,7 @@
 package gaps
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,7 +38,7 @@ func TestNewLeaderRepeatsOnlyTheSearchOfAnotherCopy(t *testing.T) {
 	first := newProgressTable(store)
 	first.change(&copied, func(row *progress) { row.Searched = boundary.Searched{To: end} })
 	parts := []boundary.CutPartition{{Checkpoint: copied}}
-	require.NoError(t, first.save(t.Context(), parts, func(route.Partition) route.Offset { return 0 }))
+	require.NoError(t, first.save(t.Context(), slices.Values(parts), func(route.Partition) route.Offset { return 0 }))
 
 	next := newProgressTable(store)
 	require.NoError(t, next.load(t.Context()))

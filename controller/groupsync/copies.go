@@ -150,7 +150,7 @@ func (r *round) publishMaps(ctx context.Context) {
 			if partition.obstacle.State != "" || partition.shared != "" || partition.target.Partition != n || noTargetOffset {
 				continue
 			}
-			c := &partition.checkpoint
+			c := partition.checkpoint
 			thinned := partition.checkpoint.MapBuilder()
 			thinned.Thin(maxPublishedMap)
 			short := offsets.NotStarted(route.Partition{Topic: name, Partition: n})
@@ -200,13 +200,13 @@ func (r *round) addCopies(ctx context.Context, names map[string]bool) {
 			reversed:   true,
 		}
 		reversed := checkpoint.ReversedMap(checkpoint.SourceOffset, checkpoint.TargetOffset)
-		r.checkpoints[source] = offsets.Checkpoint{
+		r.checkpoints[source] = new(offsets.Checkpoint{
 			Partition:     source,
 			SourceOffset:  checkpoint.TargetOffset,
 			TargetOffset:  checkpoint.SourceOffset,
 			SourceTopicID: checkpoint.TargetTopicID,
 			TargetTopicID: checkpoint.SourceTopicID,
-		}.WithMap(&reversed)
+		}.WithMap(&reversed))
 	}
 }
 

@@ -263,9 +263,13 @@ func (r *rig) Started(context.Context) []route.Partition {
 	return slices.Collect(maps.Keys(r.checkpoints))
 }
 
-func (r *rig) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
-	found := maps.Clone(r.checkpoints)
-	maps.DeleteFunc(found, func(p route.Partition, _ offsets.Checkpoint) bool { return !slices.Contains(parts, p) })
+func (r *rig) View(_ context.Context, parts []route.Partition) (map[route.Partition]*offsets.Checkpoint, error) {
+	found := map[route.Partition]*offsets.Checkpoint{}
+	for _, p := range parts {
+		if checkpoint, stored := r.checkpoints[p]; stored {
+			found[p] = &checkpoint
+		}
+	}
 	return found, nil
 }
 

@@ -20,9 +20,9 @@ type sourcePartition struct {
 	targetLog    wire.LogOffsets
 	targetOrigin string // see originOf
 
-	checkpoint offsets.Checkpoint
-	unmapped   []offsets.Span // of the checkpoint
-	topicID    string         // digest of the checkpoint's source topic ID
+	checkpoint *offsets.Checkpoint // shared with the store; the zero value if none is stored
+	unmapped   []offsets.Span      // of the checkpoint
+	topicID    string              // digest of the checkpoint's source topic ID
 	// failedBack is true if the opposite route has stopped syncing the topic, so a synced offset cannot be synced back.
 	failedBack  bool
 	gaps        knownGaps
@@ -30,8 +30,9 @@ type sourcePartition struct {
 	shared      string // see sharedReason
 	// obstacle is why no offset of the partition can be translated. Its state is empty if there is no such reason.
 	obstacle Result
-	// translations caches the results of the offset map, because many groups have the same offset in an idle partition.
-	translations map[route.Offset]offsets.Translation
+	// The latest result of the offset map is cached, because a plan asks for the same offset several times.
+	lookedUp    route.Offset
+	translation offsets.Translation
 }
 
 // partition returns what the round knows about a source partition.
@@ -39,19 +40,22 @@ func (r *round) partition(source route.Partition) *sourcePartition {
 	if known := r.partitions[source]; known != nil {
 		return known
 	}
-	clusterID := r.source.listing.ClusterID
 	checkpoint := r.checkpoints[source]
+	if checkpoint == nil {
+		checkpoint = &offsets.Checkpoint{}
+	}
 	// If the source has stopped responding since the offsets were read, they belong to the topic that is mirrored.
 	id := cmp.Or(r.source.topics[source.Topic].ID, checkpoint.SourceTopicID)
+	digests := r.digests.of(r.source.listing.ClusterID, source.Topic, id)
 	part := &sourcePartition{
-		template: commit{cluster: digest(clusterID), topicID: topicDigest(id), origin: originOf(clusterID, source.Topic, id)},
+		template: commit{cluster: digests.cluster, topicID: digests.topicID, origin: digests.origin},
 		target:   route.Partition{Topic: r.topics[source.Topic].Target, Partition: -1},
 
-		checkpoint:   checkpoint,
-		topicID:      topicDigest(checkpoint.SourceTopicID),
-		translations: map[route.Offset]offsets.Translation{},
-		unmapped:     slices.Collect(checkpoint.Unmapped()),
-		failedBack:   r.cutovers.FailedBack[source.Topic],
+		checkpoint: checkpoint,
+		topicID:    r.digests.of(r.source.listing.ClusterID, source.Topic, checkpoint.SourceTopicID).topicID,
+		lookedUp:   route.NoOffset,
+		unmapped:   slices.Collect(checkpoint.Unmapped()),
+		failedBack: r.cutovers.FailedBack[source.Topic],
 	}
 	part.obstacle = r.findTarget(source, part)
 	if part.obstacle.State == "" {
@@ -89,7 +93,7 @@ func (r *round) findTarget(source route.Partition, partition *sourcePartition) R
 
 	// The checkpoint names the partition that its offset map describes, even if the target topic has grown since.
 	n := source.Partition
-	if c, stored := r.checkpoints[source]; stored && hasTarget(&c) {
+	if c, stored := r.checkpoints[source]; stored && hasTarget(c) {
 		n = c.TargetPartition()
 	}
 	if int(n) >= len(onTarget.Logs) {
@@ -98,7 +102,7 @@ func (r *round) findTarget(source route.Partition, partition *sourcePartition) R
 
 	partition.target.Partition = n
 	partition.targetLog = onTarget.Logs[n]
-	partition.targetOrigin = originOf(r.target.listing.ClusterID, topic.Target, onTarget.ID)
+	partition.targetOrigin = r.digests.of(r.target.listing.ClusterID, topic.Target, onTarget.ID).origin
 	return Result{}
 }
 
@@ -177,14 +181,13 @@ func (s *sourcePartition) cameFromTarget(committed commit) bool {
 	return committed.synced && committed.origin == s.targetOrigin && !s.failedBack
 }
 
-// lookUp translates a source offset with the offset map.
+// lookUp translates a source offset, which must not be negative, with the offset map.
 func (s *sourcePartition) lookUp(offset route.Offset) offsets.Translation {
-	t, cached := s.translations[offset]
-	if !cached {
-		t = s.checkpoint.Translate(offset)
-		s.translations[offset] = t
+	if offset != s.lookedUp {
+		s.lookedUp = offset
+		s.translation = s.checkpoint.Translate(offset)
 	}
-	return t
+	return s.translation
 }
 
 // hasUnreadCopyBefore reports whether the offset map shows that a group with the given committed source offset would skip

@@ -43,8 +43,10 @@ func (r *round) readPending(ctx context.Context) {
 	for name, stable := range r.deps.Source.FetchStable(ctx, wanted) {
 		if stable.Err == nil {
 			// A transaction may have ended between the two requests.
-			merged := groups.Offsets{}
-			maps.Copy(merged, r.source.offsets[name].Offsets)
+			merged := r.source.offsets[name].Offsets
+			if merged == nil {
+				merged = groups.Offsets{}
+			}
 			maps.Copy(merged, stable.Offsets)
 			stable.Offsets = merged
 			stable.Pending = slices.DeleteFunc(stable.Pending, func(p route.Partition) bool {

@@ -403,7 +403,7 @@ func (p *plan) refine(mapped offsets.Translation, facts *situation) (result offs
 		return mapped, false
 	}
 
-	c := &p.partition(source.partition).checkpoint
+	c := p.partition(source.partition).checkpoint
 	key := refinement{source, c.TargetTopicID, c.ProducerID, c.ProducerEpoch}
 	p.inexact[key] = true
 	state := p.term.refiner.result(key)

@@ -30,7 +30,7 @@ func (r *round) purgeCopies(ctx context.Context, plans map[string]*plan) {
 				continue
 			}
 
-			purge := groups.Purge{Before: limit, Checkpoint: partition.checkpoint}
+			purge := groups.Purge{Before: limit, Checkpoint: *partition.checkpoint}
 			if r.cutovers.Returned != nil {
 				purge.Returned = r.cutovers.Returned(source, partition.checkpoint.TargetTopicID)
 			}
@@ -47,7 +47,7 @@ func (r *round) purgeCopies(ctx context.Context, plans map[string]*plan) {
 // purgeLimit returns the target offset below which the mirror needs no record of a partition, or 0.
 func (r *round) purgeLimit(source route.Partition) route.Offset {
 	s := r.partition(source)
-	c := &s.checkpoint
+	c := s.checkpoint
 	log, known := r.source.log(source)
 	if !known || s.obstacle.State != "" || s.topicID != s.template.topicID || r.cutovers.Promoted[source.Topic] || c.Sealed {
 		return 0

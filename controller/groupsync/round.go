@@ -129,7 +129,7 @@ type round struct {
 	source, target    side
 	leaderCutOff      bool             // the source is up, but the leader cannot reach it
 	topics            map[string]Topic // the mirrored topics on which the groups have offsets
-	checkpoints       map[route.Partition]offsets.Checkpoint
+	checkpoints       map[route.Partition]*offsets.Checkpoint
 	loadErr           error
 	dependencies      side // the topics on which new commits depend, described before the checkpoints are read
 	applicationsErr   error
@@ -139,7 +139,8 @@ type round struct {
 	cutovers          Cutovers
 	cutoversErr       error
 	partitions        map[route.Partition]*sourcePartition // filled on demand
-	targetTopics      map[string]bool                      // filled on demand; see isTargetTopic
+	digests           digestCache
+	targetTopics      map[string]bool // filled on demand; see isTargetTopic
 	inexact           map[refinement]bool
 }
 
@@ -192,7 +193,8 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 
 	r.leaderCutOff = r.source.topicsErr != nil && r.deps.WorkerReachesSource != nil && r.deps.WorkerReachesSource()
 	r.sourceCounts = r.countSources()
-	r.partitions = map[route.Partition]*sourcePartition{}
+	r.partitions = make(map[route.Partition]*sourcePartition, len(r.checkpoints))
+	r.digests = digestCache{}
 	r.inexact = map[refinement]bool{}
 	plans := make(map[string]*plan, len(r.names))
 	for _, name := range r.names {
@@ -390,10 +392,12 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 		}
 	}
 
-	parts := slices.DeleteFunc(slices.Collect(maps.Keys(furthest)), func(p route.Partition) bool {
-		_, mirrored := r.topics[p.Topic]
-		return !mirrored
-	})
+	parts := make([]route.Partition, 0, len(furthest))
+	for p := range furthest {
+		if _, mirrored := r.topics[p.Topic]; mirrored {
+			parts = append(parts, p)
+		}
+	}
 	r.loadCheckpoints(ctx, parts, func(p route.Partition, c *offsets.Checkpoint) bool {
 		// A client on the target can also be ahead. With the stored checkpoint, passedCopies would take the latest copies
 		// for records of the target's producers.
@@ -408,7 +412,11 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 
 // furthestOffsets returns the highest offset that the round must translate or compare in each source partition.
 func (r *round) furthestOffsets() map[route.Partition]route.Offset {
-	furthest := map[route.Partition]route.Offset{}
+	count := 0
+	for _, name := range r.names {
+		count += len(r.source.offsets[name].Offsets)
+	}
+	furthest := make(map[route.Partition]route.Offset, count)
 	for _, name := range r.names {
 		add := func(p route.Partition, offset route.Offset) {
 			if !r.ignores(name, p.Topic) {
@@ -467,19 +475,21 @@ func (r *round) countPartitions(ctx context.Context) {
 func (r *round) loadCheckpoints(
 	ctx context.Context, parts []route.Partition, lags func(route.Partition, *offsets.Checkpoint) bool,
 ) {
-	r.checkpoints = map[route.Partition]offsets.Checkpoint{}
+	r.checkpoints = map[route.Partition]*offsets.Checkpoint{}
 	if len(parts) == 0 {
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.LoadTimeout)
 	defer cancel()
-	stored, err := r.deps.Mirror.Load(ctx, parts)
-	maps.Copy(r.checkpoints, stored)
+	stored, err := r.deps.Mirror.View(ctx, parts)
+	if stored != nil {
+		r.checkpoints = stored
+	}
 	r.loadErr = err
 	behind := slices.DeleteFunc(parts, func(p route.Partition) bool {
 		c, found := stored[p]
-		return !found || !lags(p, &c)
+		return !found || !lags(p, c)
 	})
 	if len(behind) == 0 {
 		return
@@ -488,7 +498,7 @@ func (r *round) loadCheckpoints(
 	committing, stop := context.WithTimeout(ctx, r.cfg.CheckpointTimeout)
 	defer stop()
 	r.deps.Mirror.CommitCheckpoints(committing)
-	newer, _ := r.deps.Mirror.Load(ctx, behind) // after an error, the older checkpoints give earlier offsets
+	newer, _ := r.deps.Mirror.View(ctx, behind) // after an error, the older checkpoints give earlier offsets
 	maps.Copy(r.checkpoints, newer)
 }
 
@@ -519,12 +529,13 @@ func (r *round) remember(name string) {
 		return
 	}
 	remembered := r.term.groups[name]
-	commits := make(map[route.Partition]commit, len(read))
-	for p, c := range remembered.commits {
-		if r.cutovers.Promoted[p.Topic] {
-			commits[p] = c
-		}
+	if remembered.commits == nil {
+		remembered.commits = make(map[route.Partition]commit, len(read))
 	}
+	maps.DeleteFunc(remembered.commits, func(p route.Partition, _ commit) bool {
+		_, committed := read[p]
+		return !committed && !r.cutovers.Promoted[p.Topic]
+	})
 
 	for p, committed := range read {
 		c := r.partition(p).template
@@ -539,9 +550,8 @@ func (r *round) remember(name string) {
 		} else if before, seen := remembered.commits[p]; seen && before.offset == c.offset {
 			c = before
 		}
-		commits[p] = c
+		remembered.commits[p] = c
 	}
-	remembered.commits = commits
 }
 
 // failure returns the result for an error of a cluster.

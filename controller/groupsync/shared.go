@@ -58,7 +58,7 @@ func (r *round) countSources() map[route.Partition]int {
 			// A partition can have records on the target before its first checkpoint is stored.
 			target := route.Partition{Topic: topic.Target, Partition: n % targetCount}
 			checkpoint, stored := r.checkpoints[route.Partition{Topic: name, Partition: n}]
-			if stored && hasTarget(&checkpoint) {
+			if stored && hasTarget(checkpoint) {
 				target.Partition = checkpoint.TargetPartition()
 			}
 			counts[target]++
@@ -108,6 +108,6 @@ func sourcesOf(record *lineage.Record) (sources []lineage.Hop) {
 // mayHaveOtherSources reports whether this leader has never read the lineage records on the target, and the target
 // partition may have records that the route has not copied.
 func (r *round) mayHaveOtherSources(partition *sourcePartition) bool {
-	checkpoint := &partition.checkpoint
+	checkpoint := partition.checkpoint
 	return r.term.targetSources == nil && checkpoint.NextForeign(partition.targetLog.Start) < checkpoint.TargetOffset
 }

@@ -288,3 +288,24 @@ func topicDigest(id route.TopicID) string {
 func originOf(clusterID, topic string, id route.TopicID) string {
 	return digest(clusterID + "/" + topic + "/" + id.String())
 }
+
+// topicDigests are the digests that the sync records of a topic have.
+type topicDigests struct{ cluster, topicID, origin string }
+
+// digestCache computes the digests once for all partitions of a topic.
+type digestCache map[topicIdentity]topicDigests
+
+type topicIdentity struct {
+	clusterID, name string
+	id              route.TopicID
+}
+
+func (c digestCache) of(clusterID, topic string, id route.TopicID) topicDigests {
+	key := topicIdentity{clusterID, topic, id}
+	digests, known := c[key]
+	if !known {
+		digests = topicDigests{cluster: digest(clusterID), topicID: topicDigest(id), origin: originOf(clusterID, topic, id)}
+		c[key] = digests
+	}
+	return digests
+}

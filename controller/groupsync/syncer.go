@@ -76,8 +76,8 @@ type Mirror interface {
 	Copied() map[string]Topic
 	// Started lists the partitions that have a checkpoint. It returns nil after an error.
 	Started(ctx context.Context) []route.Partition
-	// Load reads the stored checkpoints. It may return some checkpoints together with an error.
-	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+	// Viewer reads the stored checkpoints. It may return some checkpoints together with an error.
+	offsets.Viewer
 	// CommitCheckpoints asks the workers to store their checkpoints now, and waits until they have or ctx ends.
 	CommitCheckpoints(ctx context.Context)
 	// Refine finds the exact target offset by reading both logs. It returns route.NoOffset if the logs do not show

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/controller/translate"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // groupSyncMirror implements groupsync.Mirror.
@@ -39,6 +40,11 @@ func (m groupSyncMirror) Copied() map[string]groupsync.Topic {
 		topics[t.Source] = groupsync.Topic{Target: t.Target, Partitions: t.Partitions}
 	}
 	return topics
+}
+
+// View implements groupsync.Mirror.
+func (m groupSyncMirror) View(ctx context.Context, parts []route.Partition) (map[route.Partition]*offsets.Checkpoint, error) {
+	return offsets.View(ctx, m.Store, parts)
 }
 
 // Started implements groupsync.Mirror.

@@ -213,7 +213,7 @@ func (c *Client) Identify(ctx context.Context, topics []string) (route.ClusterId
 // Topic describes the logs of a topic.
 type Topic struct {
 	ID   route.TopicID
-	Logs []wire.LogOffsets // by partition
+	Logs []wire.LogOffsets // by partition; without the last stable offsets
 	Err  error             // set if the topic does not exist or may not be described
 }
 
@@ -224,15 +224,17 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, 
 		return nil, err
 	}
 	leaders := metadata.Leaders(names)
-	logs := map[route.Partition]wire.LogOffsets{}
-	for p, err := range c.removeUnresponsive(leaders) {
+	unresponsive := c.removeUnresponsive(leaders)
+	logs := c.wire.LogRanges(ctx, leaders)
+	for p, log := range logs {
+		if log.Err != nil {
+			_ = c.observe(ctx, leaders[p], log.Err)
+		}
+	}
+	for p, err := range unresponsive {
 		logs[p] = wire.LogOffsets{Err: err}
 	}
 
-	for p, log := range c.wire.LogOffsets(ctx, leaders) {
-		logs[p] = log
-		_ = c.observe(ctx, leaders[p], log.Err)
-	}
 	topics := make(map[string]Topic, len(names))
 	for _, name := range names {
 		described := metadata.Topics[name]

@@ -164,7 +164,11 @@ func fetched(g *kmsg.OffsetFetchResponseGroup, named bool) Fetched {
 	if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
 		return Fetched{Err: kerr.ErrorForCode(g.ErrorCode)}
 	}
-	result := Fetched{Offsets: Offsets{}}
+	count := 0
+	for _, t := range g.Topics {
+		count += len(t.Partitions)
+	}
+	result := Fetched{Offsets: make(Offsets, count)}
 	for _, t := range g.Topics {
 		for _, p := range t.Partitions {
 			partition := route.Partition{Topic: t.Topic, Partition: p.Partition}
@@ -176,7 +180,11 @@ func fetched(g *kmsg.OffsetFetchResponseGroup, named bool) Fetched {
 			case p.ErrorCode != 0: // an omitted offset would look like a deleted one
 				return Fetched{Err: kerr.ErrorForCode(p.ErrorCode)}
 			case p.Offset >= 0:
-				result.Offsets[partition] = Committed{route.Offset(p.Offset), *cmp.Or(p.Metadata, new(string))}
+				committed := Committed{Offset: route.Offset(p.Offset)}
+				if p.Metadata != nil {
+					committed.Metadata = *p.Metadata
+				}
+				result.Offsets[partition] = committed
 			}
 		}
 	}

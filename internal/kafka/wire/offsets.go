@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -26,27 +25,62 @@ type LogOffsets struct {
 // A partition is left out of the remaining requests after its first error, so a broker that does not respond delays the
 // call by only one timeout.
 func (c *Client) LogOffsets(ctx context.Context, leaders map[route.Partition]int32) map[route.Partition]LogOffsets {
-	remaining := maps.Clone(leaders)
-	list := func(at int64, committed bool) map[route.Partition]ListedOffset {
-		listed, _ := c.ListOffsets(ctx, remaining, at, committed) // each entry has its own error
-		maps.DeleteFunc(remaining, func(p route.Partition, _ int32) bool { return listed[p].Err != nil })
-		return listed
-	}
+	return c.listLogs(ctx, leaders, listStart, listEnd, listLastStable)
+}
 
-	starts := list(AtStart, false)
-	ends := list(AtEnd, false)
-	stable := list(AtEnd, true)
-	out := make(map[route.Partition]LogOffsets, len(leaders))
-	for p := range leaders {
-		end := max(ends[p].Offset, stable[p].Offset)
-		log := route.LogOffsets{Start: starts[p].Offset, LastStable: stable[p].Offset, End: end}
-		err := cmp.Or(starts[p].Err, ends[p].Err, stable[p].Err)
-		if err != nil { // an unknown offset must not look like offset 0
-			log = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+// LogRanges is like LogOffsets without the request for the last stable offsets, which are route.NoOffset.
+func (c *Client) LogRanges(ctx context.Context, leaders map[route.Partition]int32) map[route.Partition]LogOffsets {
+	return c.listLogs(ctx, leaders, listStart, listEnd)
+}
+
+// logRequest is one of the ListOffsets requests that describe a log.
+type logRequest int
+
+const (
+	listStart logRequest = iota
+	listEnd
+	listLastStable
+)
+
+// listLogs sends the requests one after the other. The first one must be listStart.
+func (c *Client) listLogs(
+	ctx context.Context, leaders map[route.Partition]int32, requests ...logRequest,
+) map[route.Partition]LogOffsets {
+	unknown := route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+	logs := make(map[route.Partition]LogOffsets, len(leaders))
+	remaining := groupByLeader(leaders)
+
+	for _, request := range requests {
+		at := AtEnd
+		if request == listStart {
+			at = AtStart
 		}
-		out[p] = LogOffsets{log, err}
+		failed := false
+		c.listOffsetsOn(ctx, remaining, at, request == listLastStable, func(p route.Partition, listed ListedOffset) {
+			log := logs[p]
+			switch {
+			case listed.Err != nil: // an unknown offset must not look like offset 0
+				log = LogOffsets{unknown, listed.Err}
+				failed = true
+			case request == listStart:
+				log.LogOffsets = unknown
+				log.Start = listed.Offset
+			case request == listEnd:
+				log.End = listed.Offset
+			default:
+				log.LastStable = listed.Offset
+				log.End = max(log.End, listed.Offset)
+			}
+			logs[p] = log
+		})
+
+		if failed {
+			answering := maps.Clone(leaders)
+			maps.DeleteFunc(answering, func(p route.Partition, _ int32) bool { return logs[p].Err != nil })
+			remaining = groupByLeader(answering)
+		}
 	}
-	return out
+	return logs
 }
 
 // FindLeaders sends a Metadata request, and returns the broker IDs of the leaders of the given partitions. It omits

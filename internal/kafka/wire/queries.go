@@ -42,12 +42,17 @@ func (c *Client) ListOffsets(
 	ctx context.Context, leaders map[route.Partition]int32, at int64, committed bool,
 ) (map[route.Partition]ListedOffset, error) {
 	out := make(map[route.Partition]ListedOffset, len(leaders))
+	c.listOffsetsOn(ctx, groupByLeader(leaders), at, committed, func(p route.Partition, listed ListedOffset) { out[p] = listed })
+	return out, ctx.Err()
+}
+
+// groupByLeader returns the partition numbers by broker ID and topic.
+func groupByLeader(leaders map[route.Partition]int32) map[int32]map[string][]int32 {
 	topicsByLeader := map[int32]map[string][]int32{}
 	for p, leader := range leaders {
 		addPartition(topicsByLeader, leader, p)
 	}
-	c.listOffsetsOn(ctx, topicsByLeader, at, committed, func(p route.Partition, listed ListedOffset) { out[p] = listed })
-	return out, ctx.Err()
+	return topicsByLeader
 }
 
 func addPartition(topicsByLeader map[int32]map[string][]int32, leader int32, p route.Partition) {

@@ -28,7 +28,11 @@ type Metadata struct {
 // Leaders returns the broker IDs of the leaders of all partitions of the named topics. The ID is -1 for a partition
 // without a leader.
 func (m *Metadata) Leaders(topics []string) map[route.Partition]int32 {
-	leaders := map[route.Partition]int32{}
+	count := 0
+	for _, name := range topics {
+		count += len(m.Topics[name].Partitions)
+	}
+	leaders := make(map[route.Partition]int32, count)
 	for _, name := range topics {
 		for _, p := range m.Topics[name].Partitions {
 			leaders[route.Partition{Topic: name, Partition: p.Partition}] = p.Leader
