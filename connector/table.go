@@ -107,8 +107,10 @@ func (t *partitionTable) has(source route.Partition) bool {
 
 // activeLocked lists the running partitions whose lanes are not idle. Frequent checks use it, so that their cost does
 // not grow with the number of idle partitions.
-func (t *partitionTable) activeLocked() (parts []*partition) {
-	for _, lane := range t.activeLanes() {
+func (t *partitionTable) activeLocked() []*partition {
+	lanes := t.activeLanes()
+	parts := make([]*partition, 0, len(lanes))
+	for _, lane := range lanes {
 		if p := t.parts[lane.Source()]; p != nil && p.lane == lane && p.state == running {
 			parts = append(parts, p)
 		}

@@ -337,11 +337,12 @@ func (d *localDirection) awaitStarted(ctx context.Context, partitionCounts map[s
 	defer cancel()
 	starting := func(p *status.Partition) bool { return partitionCounts[p.Topic] > 0 && p.State == status.StateStarting }
 	for ctx.Err() == nil {
+		began := time.Now()
 		verdict, err := d.mirror.Status(ctx)
 		if err != nil || !slices.ContainsFunc(verdict.Partitions, starting) {
 			return
 		}
-		backoff.Sleep(ctx, d.poll)
+		backoff.Sleep(ctx, max(d.poll, 4*time.Since(began))) // the verdict on many partitions must not slow their start
 	}
 }
 

@@ -240,6 +240,9 @@ func (c *Context) nextSteps(plan *cutover.Plan) (steps []status.NextStep) {
 		}
 		return append(steps, status.NextStep{Label: plan.Next})
 	}
+	if plan.ClientsMayStart() {
+		return []status.NextStep{{Label: StartClientsEarly(plan)}}
+	}
 	if plan.State != planstate.Planned || len(plan.Steps) == 0 {
 		return nil
 	}

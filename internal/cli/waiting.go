@@ -89,6 +89,7 @@ type planProgress struct {
 	details  bool // each step gets a line, and the running one has everything that it is waiting for
 	finished int  // the number of steps that were printed as done
 	topics   int  // the number of topics that were printed as finished
+	released bool // it was printed that the clients may start
 }
 
 func (s *planProgress) update(p *cutover.Plan, now time.Time) {
@@ -96,6 +97,12 @@ func (s *planProgress) update(p *cutover.Plan, now time.Time) {
 		s.topics = n
 		s.screen.printf("%d of %d topics are finished; not finished: %s. For the finished topics: %s",
 			n, len(p.Topics), human.FirstNames(p.Remaining), p.Next)
+	}
+
+	// A plan that ends at once gives the same advice with its result.
+	if p.ClientsMayStart() && !s.released && now.Sub(s.began) >= briefWait {
+		s.released = true
+		s.screen.printf("%s", summary.StartClientsEarly(p))
 	}
 
 	switch {

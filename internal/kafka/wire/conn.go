@@ -34,7 +34,6 @@ type Conn struct {
 	watched    *network.Socket             // nil without cluster.Config.Monitor
 	repeatable atomic.Pointer[func() bool] // see ReplaceIfSilent
 	in         *bufio.Reader
-	produceBuf []byte // reused for Produce responses; owned by the reader goroutine
 
 	sem   chan struct{} // held while writing a request
 	out   writer        // guarded by sem

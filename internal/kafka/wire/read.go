@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -17,7 +18,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-const keyProduce, keyFetch, keyAPIVersions = 0, 1, 18
+const (
+	keyProduce     = 0
+	keyFetch       = 1
+	keyListOffsets = 2
+	keyMetadata    = 3
+	keyOffsetFetch = 9
+	keyAPIVersions = 18
+)
 
 // read reads responses until the connection fails, and then fails all in-flight requests.
 func (c *Conn) read() {
@@ -69,7 +77,12 @@ func (c *Conn) readResponse() (op string, err error) {
 		}
 	}
 
-	body, err := c.readBody(pending, int(size-4))
+	var scratch *[]byte
+	if isCopiedByDecoder(pending.key) {
+		scratch, _ = scratchBuffers.Get().(*[]byte)
+		defer scratchBuffers.Put(scratch)
+	}
+	body, err := c.readBody(pending, int(size-4), scratch)
 	if err != nil {
 		return "cannot read " + kmsg.NameForKey(pending.key) + " response", explainReadError(err)
 	}
@@ -102,10 +115,10 @@ func (c *Conn) oldest() *waiter {
 	return c.waiting.head
 }
 
-// readBody reads the size bytes after the response header. A Fetch response goes into a pooled buffer. A Produce response
-// goes into a reused buffer, because the decoded response does not reference it. Other responses get new memory. If the
-// caller of a Fetch has stopped waiting, the body is discarded and the result is nil.
-func (c *Conn) readBody(pending *waiter, size int) ([]byte, error) {
+// readBody reads the size bytes after the response header. A Fetch response goes into a pooled buffer. Other responses go
+// into scratch, or into new memory if scratch is nil or the response is large. If the caller of a Fetch has stopped waiting,
+// the body is discarded and the result is nil.
+func (c *Conn) readBody(pending *waiter, size int, scratch *[]byte) ([]byte, error) {
 	switch {
 	case pending.pool != nil:
 		c.mu.Lock()
@@ -118,16 +131,22 @@ func (c *Conn) readBody(pending *waiter, size int) ([]byte, error) {
 		return pending.body.Bytes(), c.readFull(pending.body.Bytes(), pending.timeout)
 	case size > readChunkBytes: // the size field is untrusted, so allocate only as data arrives
 		return c.readGrowing(size, pending.timeout)
-	case pending.key != keyProduce:
+	case scratch == nil:
 		b := make([]byte, size)
 		return b, c.readFull(b, pending.timeout)
 	}
 
-	if size > cap(c.produceBuf) {
-		c.produceBuf = make([]byte, size+size/2)
-	}
-	b := c.produceBuf[:size]
-	return b, c.readFull(b, pending.timeout)
+	*scratch = slices.Grow((*scratch)[:0], size)[:size]
+	return *scratch, c.readFull(*scratch, pending.timeout)
+}
+
+// scratchBuffers holds the buffers for the responses for which isCopiedByDecoder is true.
+var scratchBuffers = sync.Pool{New: func() any { return new([]byte) }} //nolint:gochecknoglobals // a pool
+
+// isCopiedByDecoder selects the frequent responses that have no field of the type bytes. Such a field would refer to the
+// buffer after its reuse. So would unknown tagged fields, which no caller reads.
+func isCopiedByDecoder(key int16) bool {
+	return key == keyProduce || key == keyListOffsets || key == keyMetadata || key == keyOffsetFetch
 }
 
 func (c *Conn) readFull(b []byte, timeout time.Duration) error {
