@@ -38,10 +38,12 @@ type loop struct {
 	backoff       *backoff.Backoff
 	mustReconnect bool // a batch was corrupt, so reconnect before the next fetch
 
-	slots    map[route.Partition]*slot
-	active   int     // number of partitions that are not paused
-	dirty    []*slot // idle partitions whose fetch offset must be refreshed before the next fetch
-	changed  []*slot // partitions that may have to be listed in the next incremental Fetch request
+	slots   map[route.Partition]*slot
+	active  int     // number of partitions that are not paused
+	dirty   []*slot // idle partitions whose fetch offset must be refreshed before the next fetch
+	changed []*slot // partitions that may have to be listed in the next incremental Fetch request
+	// current is true if the hot loop has had no message and no result for a partition since it has queried its lanes.
+	current  bool
 	gone     []*slot // partitions to remove from the fetch session
 	session  session
 	hotLimit int64 // size limit of the next fetch in bytes; for idle partitions, it is below ColdBytes only while a quota applies
@@ -227,6 +229,7 @@ func (l *loop) succeeded() {
 // fetching a partition, or to wake a partition up.
 func (l *loop) processMailbox() {
 	for _, message := range l.box.take() {
+		l.current = false
 		s := l.slots[message.m.p]
 		mine := s != nil && s.m == message.m
 		switch message.kind {
@@ -276,9 +279,10 @@ func (l *loop) drop(s *slot) {
 	}
 }
 
-// markDirty makes the loop refresh the fetch offset of an idle partition before the next fetch. The offsets of active
-// partitions are always refreshed before every fetch.
+// markDirty makes the loop refresh the fetch offset of a partition before the next fetch. The hot loop refreshes those of
+// all its partitions.
 func (l *loop) markDirty(s *slot) {
+	l.current = false
 	if !l.hot && !s.dirty {
 		s.dirty = true
 		l.dirty = append(l.dirty, s)
@@ -307,8 +311,13 @@ func (l *loop) setPaused(s *slot, paused bool) {
 // have changed, because there can be 10,000 of them.
 func (l *loop) queryLanes(now time.Time) {
 	if l.hot {
+		// Most responses are empty if the partitions have a record only now and then. Only a paused lane needs polling.
+		unchanged := l.current && l.active == len(l.slots)
+		l.current = true
 		for _, s := range l.slots {
-			l.queryLane(s)
+			if !unchanged {
+				l.queryLane(s)
+			}
 			l.cool(s, now)
 		}
 		return

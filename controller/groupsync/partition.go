@@ -46,13 +46,13 @@ func (r *round) partition(source route.Partition) *sourcePartition {
 	}
 	// If the source has stopped responding since the offsets were read, they belong to the topic that is mirrored.
 	id := cmp.Or(r.source.topics[source.Topic].ID, checkpoint.SourceTopicID)
-	digests := r.digests.of(r.source.listing.ClusterID, source.Topic, id)
+	digests := r.term.digests.of(r.source.listing.ClusterID, source.Topic, id)
 	part := &sourcePartition{
 		template: commit{cluster: digests.cluster, topicID: digests.topicID, origin: digests.origin},
 		target:   route.Partition{Topic: r.topics[source.Topic].Target, Partition: -1},
 
 		checkpoint: checkpoint,
-		topicID:    r.digests.of(r.source.listing.ClusterID, source.Topic, checkpoint.SourceTopicID).topicID,
+		topicID:    r.term.digests.of(r.source.listing.ClusterID, source.Topic, checkpoint.SourceTopicID).topicID,
 		lookedUp:   route.NoOffset,
 		unmapped:   slices.Collect(checkpoint.Unmapped()),
 		failedBack: r.cutovers.FailedBack[source.Topic],
@@ -102,7 +102,7 @@ func (r *round) findTarget(source route.Partition, partition *sourcePartition) R
 
 	partition.target.Partition = n
 	partition.targetLog = onTarget.Logs[n]
-	partition.targetOrigin = r.digests.of(r.target.listing.ClusterID, topic.Target, onTarget.ID).origin
+	partition.targetOrigin = r.term.digests.of(r.target.listing.ClusterID, topic.Target, onTarget.ID).origin
 	return Result{}
 }
 

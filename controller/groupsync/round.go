@@ -139,8 +139,7 @@ type round struct {
 	cutovers          Cutovers
 	cutoversErr       error
 	partitions        map[route.Partition]*sourcePartition // filled on demand
-	digests           digestCache
-	targetTopics      map[string]bool // filled on demand; see isTargetTopic
+	targetTopics      map[string]bool                      // filled on demand; see isTargetTopic
 	inexact           map[refinement]bool
 }
 
@@ -194,7 +193,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	r.leaderCutOff = r.source.topicsErr != nil && r.deps.WorkerReachesSource != nil && r.deps.WorkerReachesSource()
 	r.sourceCounts = r.countSources()
 	r.partitions = make(map[route.Partition]*sourcePartition, len(r.checkpoints))
-	r.digests = digestCache{}
+	r.term.digests.limitTo(len(r.topics))
 	r.inexact = map[refinement]bool{}
 	plans := make(map[string]*plan, len(r.names))
 	for _, name := range r.names {

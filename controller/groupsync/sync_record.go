@@ -292,12 +292,19 @@ func originOf(clusterID, topic string, id route.TopicID) string {
 // topicDigests are the digests that the sync records of a topic have.
 type topicDigests struct{ cluster, topicID, origin string }
 
-// digestCache computes the digests once for all partitions of a topic.
+// digestCache computes the digests of a topic only once.
 type digestCache map[topicIdentity]topicDigests
 
 type topicIdentity struct {
 	clusterID, name string
 	id              route.TopicID
+}
+
+// limitTo forgets the digests if most of them belong to topics that were deleted or recreated.
+func (c digestCache) limitTo(topics int) {
+	if len(c) > 4*topics { // a topic has an entry for each cluster
+		clear(c)
+	}
 }
 
 func (c digestCache) of(clusterID, topic string, id route.TopicID) topicDigests {

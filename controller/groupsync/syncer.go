@@ -168,6 +168,7 @@ type syncState struct {
 	examined map[string]examination // by group; see recordStaying
 	// sourceStarts holds the last known log start offsets of the source.
 	sourceStarts map[route.Partition]route.Offset
+	digests      digestCache
 
 	loops     map[string]lineage.Record // the last known lineage records on the source, by topic
 	returned  map[string]bool           // see returnedRoutes
@@ -288,6 +289,7 @@ func (s *Syncer) begin(ctx context.Context) *syncState {
 	now := time.Now()
 	s.term = &syncState{
 		groups:       map[string]*memory{},
+		digests:      digestCache{},
 		examined:     map[string]examination{},
 		listed:       now,
 		listing:      reported{},

@@ -173,13 +173,22 @@ func (s *SharedReads) forget(request *sharedRequest, topics []string) {
 
 // only returns a copy that has the named configs, or all configs if names is nil.
 func (s TopicSettings) only(names []string) TopicSettings {
-	other := func(name, _ string) bool { return names != nil && !slices.Contains(names, name) }
-	s.Effective = maps.Clone(s.Effective)
-	s.Overrides = maps.Clone(s.Overrides)
-	maps.DeleteFunc(s.Effective, other)
-	maps.DeleteFunc(s.Overrides, other)
-	if other(s.HiddenOverride, "") {
-		s.HiddenOverride = ""
+	if names == nil {
+		return TopicSettings{maps.Clone(s.Effective), maps.Clone(s.Overrides), s.HiddenOverride}
 	}
-	return s
+
+	// A clone from which the other configs are deleted would keep its size, and callers store one for each topic.
+	named := TopicSettings{Effective: map[string]string{}, Overrides: map[string]string{}}
+	for _, name := range names {
+		if value, exists := s.Effective[name]; exists {
+			named.Effective[name] = value
+		}
+		if value, exists := s.Overrides[name]; exists {
+			named.Overrides[name] = value
+		}
+		if name == s.HiddenOverride {
+			named.HiddenOverride = name
+		}
+	}
+	return named
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"unique"
 
 	"github.com/IBM/sarama"
 
@@ -116,6 +117,9 @@ func settingsOf(result *sarama.ConfigResourceResult) (TopicSettings, error) {
 	}
 	s := TopicSettings{Effective: make(map[string]string, len(result.Configs)), Overrides: map[string]string{}}
 	for _, entry := range result.Configs {
+		// Thousands of topics have the same names, and mostly the same values.
+		entry.Name = unique.Make(entry.Name).Value()
+		entry.Value = unique.Make(entry.Value).Value()
 		if !entry.Sensitive {
 			s.Effective[entry.Name] = entry.Value
 		}
