@@ -260,8 +260,13 @@ func TestRecreatedTopicIsSeenInMetadata(t *testing.T) {
 	cfg := fast()
 	cfg.MetadataEvery = 100 * time.Millisecond
 	r := newRig(t, kc, cfg, 64<<20)
+	var fetches atomic.Int32
+	kc.ControlKey(kmsg.Fetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		fetches.Add(1)
+		return nil, nil, false
+	})
 	l := r.add("a", 0, newLane(0))
-	testkit.AwaitTrue(t, func() bool { n := 0; l.with(func() { n = l.wants }); return n > 2 }, "the partition is being fetched")
+	testkit.AwaitTrue(t, func() bool { return fetches.Load() > 1 }, "the partition is being fetched")
 	require.NoError(t, kc.DeleteTopic("a"))
 	require.NoError(t, kc.CreateTopic("a", 1, nil))
 	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")

@@ -166,8 +166,8 @@ type Lane interface {
 	// changes when the lane is rewound or reset, and the lane ignores calls with an older generation. If maxBytes is 0,
 	// the partition is not fetched until Wake.
 	//
-	// For an active partition, Want is called before every fetch. For an idle partition, Want is called only after Add,
-	// after Wake, or after a response that includes the partition.
+	// Want is called after Add, after Wake, and after a response that includes the partition. For an active partition,
+	// it is also called before most other fetches.
 	Want() (at route.Position, generation uint32, maxBytes int32)
 	// Append delivers fetched batches in order. next is the position after everything that was read, including batches
 	// that were filtered out. The position can therefore advance without batches, in which case s is nil.

@@ -51,13 +51,12 @@ type sendSide struct {
 	duplicateTimestamp int64
 	// incomplete is set when a takeover has removed records from the queue because the target reported that it has them.
 	// That report is not verified yet. If it turns out to be wrong, the records must be fetched again.
-	incomplete   bool
-	firstRemoved time.Time // timestamp of the first removed record; valid only while incomplete is set
-
+	incomplete bool
 	// ambiguous is set after a failure that leaves open whether the target stores the batches, until the checkpoint
 	// reaches the sequence ambiguousEnd.
 	ambiguous    bool
 	ambiguousEnd int32
+	firstRemoved time.Time // timestamp of the first removed record; valid only while incomplete is set
 
 	splitBytes int // larger batches are split because they do not fit into a request; 0 = unlimited
 	excess     int // size of the batch that was rejected as too large, if it exceeds the known limit; otherwise 0

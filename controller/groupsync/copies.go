@@ -64,8 +64,13 @@ func lineageGroups(listing groups.Listing) (names []string) {
 
 // fetchLineage returns the lineage records of a cluster, by topic.
 func fetchLineage(ctx context.Context, cluster Cluster, listing groups.Listing) (map[string]lineage.Record, error) {
+	return parseLineage(cluster.Fetch(ctx, lineageGroups(listing)))
+}
+
+// parseLineage returns the lineage records in the offsets of the lineageGroups, by topic.
+func parseLineage(byGroup map[string]groups.Fetched) (map[string]lineage.Record, error) {
 	found := map[string]lineage.Record{}
-	for _, fetched := range cluster.Fetch(ctx, lineageGroups(listing)) {
+	for _, fetched := range byGroup {
 		if fetched.Err != nil {
 			return nil, fetched.Err
 		}

@@ -3,8 +3,10 @@ package groupsync
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -75,7 +77,11 @@ func (r *round) readTargetSources(ctx context.Context) {
 	if len(r.topics) == 0 || r.target.err != nil || retriable(r.target.listing.Err) != nil {
 		return
 	}
-	records, err := fetchLineage(ctx, r.deps.Target, r.target.listing)
+	fetched := r.deps.Target.Fetch(ctx, lineageGroups(r.target.listing))
+	if r.term.singleSources != nil && maps.EqualFunc(fetched, r.term.singleSources, sameOffsets) {
+		return // time can make an entry stale, but cannot add a source
+	}
+	records, err := parseLineage(fetched)
 	if retriable(err) != nil {
 		r.deps.Log.Debug("failed to read the lineage records on the target; retrying", "error", err)
 		return
@@ -87,6 +93,14 @@ func (r *round) readTargetSources(ctx context.Context) {
 			r.term.targetSources[topic] = sources
 		}
 	}
+	r.term.singleSources = nil
+	if len(r.term.targetSources) == 0 {
+		r.term.singleSources = fetched
+	}
+}
+
+func sameOffsets(a, b groups.Fetched) bool {
+	return a.Err == nil && b.Err == nil && maps.Equal(a.Offsets, b.Offsets)
 }
 
 // sourcesOf returns one entry for each source topic whose records a target topic has received. A route that has stopped

@@ -177,6 +177,8 @@ type syncState struct {
 
 	// targetSources holds the sources of each target topic that has several. It is nil until it has been read.
 	targetSources map[string][]lineage.Hop
+	// singleSources holds the lineage records that were read last, if they have left targetSources empty.
+	singleSources map[string]groups.Fetched
 
 	published   groups.Offsets // what this leader has stored in the mapsGroup since publishedAt
 	publishedAt time.Time

@@ -106,9 +106,9 @@ type Machine struct {
 	state   State
 	entered time.Time // when the current state was entered; Retry does not update it
 
-	queryInFlight bool      // between NextQuery and HandleResult; there is never more than one query
 	queryStarted  time.Time // when the latest query began
 	queryAt       time.Time // the earliest time at which the next query may begin
+	queryInFlight bool      // between NextQuery and HandleResult; there is never more than one query
 	readLog       bool      // the next query must read the log, because DescribeProducers is not enough
 	logDenied     bool      // a read of the log failed for lack of an ACL; never reset
 
