@@ -104,6 +104,7 @@ func (c *Connector) buildDrainer() {
 		fetchers: c.fetchers,
 		mirror:   c.mirror,
 		loops:    c.loops,
+		topics:   c.topics,
 		events:   c.deps.Events,
 	}
 }

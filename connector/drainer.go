@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/lineage"
@@ -23,6 +24,7 @@ type drainer struct {
 	fetchers *fetcher.Fetchers
 	mirror   *mirror.Mirror
 	loops    *lineage.Watch
+	topics   *topics.Manager
 	events   *events.Log
 
 	background    sync.WaitGroup            // the partitions that are being drained in the background
@@ -38,11 +40,16 @@ func (d *drainer) removeLocked(ctx context.Context, p *partition) {
 		return
 	}
 
-	d.table.deleteLocked(p.source)
-	close(p.removed)
+	d.deleteLocked(p)
 	if p.spill != nil {
 		d.background.Go(func() { d.spiller.closeQueue(p) })
 	}
+}
+
+func (d *drainer) deleteLocked(p *partition) {
+	d.table.deleteLocked(p.source)
+	d.topics.Untrack(p.source)
+	close(p.removed)
 }
 
 // drainLocked drains a running partition in the background, and then removes or restarts it. It does nothing in any
@@ -59,8 +66,7 @@ func (d *drainer) drainLocked(ctx context.Context, part *partition) {
 		d.table.mu.Lock()
 		defer d.table.mu.Unlock()
 		if part.unassigned {
-			d.table.deleteLocked(part.source)
-			close(part.removed)
+			d.deleteLocked(part)
 		} else {
 			d.table.putLocked(part.successor())
 		}

@@ -73,7 +73,7 @@ func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, part *part
 func (b *laneBuilder) startLane(
 	ctx context.Context, pair *topics.Pair, mapping *handler.Topic, part *partition, at offsets.Checkpoint,
 ) {
-	target := b.topics.Track(pair)
+	target := b.topics.Track(pair, part.source)
 	plan := b.plan(pair, target, part, at)
 	identity := b.table.logIdentity(part, at)
 	if identity != nil {

@@ -51,8 +51,6 @@ func (m *targetMonitor) checkTargets(ctx context.Context) {
 			byTarget[p.target.Topic] = append(byTarget[p.target.Topic], p)
 		}
 	}
-	// Hold the lock, or this call could remove the cached topic of a partition that is just starting.
-	m.topics.Retain(func(target string) bool { return byTarget[target] != nil })
 	m.table.mu.Unlock()
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(byTarget)), topics.MaxPerRequest) {
 		target, err := m.checkTargetChanges(ctx, names, byTarget)

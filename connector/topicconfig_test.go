@@ -273,6 +273,65 @@ func TestPartitionIsAtRiskWhileTheTargetDeletesEarlier(t *testing.T) {
 		"a lower max.message.bytes is a conflict, but it deletes nothing")
 }
 
+func TestLongerRetentionOnTheSourceIsARiskOnlyIfTheRouteCannotFollow(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		rules                        kfaketest.ConfigRules
+		withoutSync, existing, risky bool
+	}{
+		"the route has created the topic": {},
+		"config sync is off":              {withoutSync: true, risky: true},
+		"the topic is not synced":         {existing: true, risky: true},
+		"the target rejects the value":    {rules: kfaketest.ConfigRules{Maximum: map[string]int{"retention.ms": 5000}}, risky: true},
+		"the target ignores the value":    {rules: kfaketest.ConfigRules{Ignored: []string{"retention.ms"}}, risky: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			kfaketest.Simulate(t, func(t *kfaketest.T) {
+				l := newConfigFixture(t)
+				short := map[string]string{"retention.ms": "1000"}
+				require.NoError(t, l.source.CreateTopic("orders", 1, short))
+				if test.existing {
+					require.NoError(t, l.target.CreateTopic("orders-copy", 1, short))
+				}
+				l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.TopicConfigs.Enabled = !test.withoutSync })
+				l.awaitCopying()
+				kfaketest.RestrictConfigs(l.target, test.rules)
+
+				l.alter(l.source, "orders", "retention.ms", "9000")
+				testkit.AwaitTrue(t, func() bool { return l.risk() != "" || len(l.awaitEvents(events.ConfigSynced, 0)) > 0 })
+				require.Equal(t, test.risky, l.risk() != "")
+				if test.risky {
+					require.Empty(t, l.awaitEvents(events.ConfigSynced, 0))
+				} else {
+					l.requireCreated("orders-copy", map[string]string{"retention.ms": "9000"})
+				}
+			})
+		})
+	}
+}
+
+// A promote changes the configs of a topic, and an undo can give the topic back to the worker before its next check.
+func TestChangeOfATopicThatIsNotMirroredIsNotReported(t *testing.T) {
+	t.Parallel()
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		l := newConfigFixture(t)
+		require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+		l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.LoopInterval = 5 * time.Second })
+		l.awaitCopying()
+
+		require.NoError(t, l.connector.Assignment.Offline(t.Context(), parts("orders", 1)[0]))
+		l.alter(l.target, "orders-copy", "segment.bytes", "70000000")
+		l.connector.Assignment.Add(parts("orders", 1)...)
+		l.awaitCopying()
+
+		l.alter(l.target, "orders-copy", "compression.type", "gzip")
+		reason := l.awaitEvents(events.TargetChanged, 1)[0].Reason
+		require.Contains(t, reason, "compression.type")
+		require.NotContains(t, reason, "segment.bytes")
+	})
+}
+
 func TestPartitionIsAtRiskUntilTheConfigsHaveBeenCompared(t *testing.T) {
 	t.Parallel()
 	l := newConfigFixture(t)

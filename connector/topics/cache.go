@@ -3,7 +3,6 @@ package topics
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,29 +52,49 @@ func (s Snapshot) BatchLimit() (limit int) {
 }
 
 // cachedTopic is the last known state of a target topic. It is kept when partitions restart, so that a change is
-// reported only once.
+// reported only once. It is removed with the topic's last partition, because a cutover then changes the topic.
 type cachedTopic struct {
 	last     Snapshot
 	raisedTo string // the max.message.bytes value that RaiseLimit set; that change is not reported again
 }
 
-// Track returns the snapshot of a pair's target topic, and caches it for ReportChanges. If the topic already has a
-// cached snapshot, that snapshot is kept. Otherwise ReportChanges would miss the changes since its last call.
-func (m *Manager) Track(p *Pair) Snapshot {
+// Track returns the snapshot of a pair's target topic, and caches it for ReportChanges until Untrack has been called for
+// all tracked source partitions. If the topic already has a cached snapshot, that snapshot is kept. Otherwise
+// ReportChanges would miss the changes since its last call.
+func (m *Manager) Track(p *Pair, source route.Partition) Snapshot {
 	now := NewSnapshot(p.Target, p.Configs)
+	target := p.Mapping.Target
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if cached := m.cache[p.Mapping.Target]; cached == nil || cached.last.ID != now.ID {
-		m.cache[p.Mapping.Target] = &cachedTopic{last: now}
+	if m.tracked[source] != target {
+		m.untrackLocked(source)
+		m.tracked[source] = target
+		m.trackedCounts[target]++
+	}
+	if cached := m.cache[target]; cached == nil || cached.last.ID != now.ID {
+		m.cache[target] = &cachedTopic{last: now}
 	}
 	return now
 }
 
-// Retain calls keep for each cached target topic, and removes the topic from the cache if keep returns false.
-func (m *Manager) Retain(keep func(target string) bool) {
+// Untrack ends Track for a source partition that the worker no longer owns. The partition need not be tracked.
+func (m *Manager) Untrack(source route.Partition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.cache, func(name string, _ *cachedTopic) bool { return !keep(name) })
+	m.untrackLocked(source)
+}
+
+func (m *Manager) untrackLocked(source route.Partition) {
+	target, tracked := m.tracked[source]
+	if !tracked {
+		return
+	}
+	delete(m.tracked, source)
+	m.trackedCounts[target]--
+	if m.trackedCounts[target] == 0 {
+		delete(m.trackedCounts, target)
+		delete(m.cache, target)
+	}
 }
 
 // WatchedConfigs reads the target topic configs that a Snapshot contains. It omits the topics that cannot be read.

@@ -23,6 +23,10 @@ type Assignment struct {
 }
 
 // ConflictMonitor compares the configs of target topics with those of their source topics.
+//
+// If a source topic starts to keep its records longer, the monitor raises the limits of a synced target topic itself.
+// Waiting for the next round of config sync would degrade the route after every such change, and a grace period would
+// hide a target that rejects the change.
 type ConflictMonitor struct {
 	manager  *Manager
 	assigned func() Assignment
@@ -85,6 +89,13 @@ func (s configState) due() bool {
 func (s configState) unsynced() []topicconfig.Conflict {
 	return slices.DeleteFunc(slices.Clone(s.conflicts), func(c topicconfig.Conflict) bool {
 		return slices.Contains(s.syncing, c.Key)
+	})
+}
+
+// deletingUntilSync returns the conflicts that delete records, and that config sync handles.
+func (s configState) deletingUntilSync() []topicconfig.Conflict {
+	return slices.DeleteFunc(topicconfig.Deleting(s.conflicts), func(c topicconfig.Conflict) bool {
+		return !slices.Contains(s.syncing, c.Key)
 	})
 }
 
@@ -224,7 +235,7 @@ func (w *ConflictMonitor) compare(ctx, readCtx context.Context, targets []string
 	slices.Sort(targets)
 	var reports, denials []events.Event
 	for chunk := range slices.Chunk(slices.Compact(targets), MaxPerRequest) {
-		for target, next := range w.manager.readConflicts(readCtx, chunk, local) {
+		for target, next := range w.manager.readConflicts(readCtx, chunk, local, w.isNew) {
 			next.sources = local[target]
 			next.reporter = assigned.Reports[target]
 			switch state, report := w.record(target, next); {
@@ -247,11 +258,22 @@ func (w *ConflictMonitor) compare(ctx, readCtx context.Context, targets []string
 		e.Reason = fmt.Sprintf("%d topics are affected, for example: %s", len(denials), e.Reason)
 		denials = []events.Event{e}
 	}
-	w.manager.reportConflicts(ctx, append(denials, reports...))
+	w.manager.storeEvents(ctx, append(denials, reports...))
 }
 
-// readConflicts returns the conflicts of each target topic, or the error that prevented the comparison.
-func (m *Manager) readConflicts(ctx context.Context, targets []string, local Groups) map[string]configState {
+// isNew reports whether a conflict has appeared since an earlier comparison. Config sync retries the other conflicts.
+func (w *ConflictMonitor) isNew(target string, conflict topicconfig.Conflict) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	last := w.byTarget[target]
+	return last.compared && !slices.Contains(last.conflicts, conflict)
+}
+
+// readConflicts returns the conflicts of each target topic, or the error that prevented the comparison. It first tries
+// to resolve the new conflicts that delete records and that config sync would resolve.
+func (m *Manager) readConflicts(
+	ctx context.Context, targets []string, local Groups, isNew func(target string, conflict topicconfig.Conflict) bool,
+) map[string]configState {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)
 	defer cancel()
 	readAt := time.Now()
@@ -265,6 +287,7 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 	meta, err := m.deps.Target.Metadata(ctx, targets...)
 	states := make(map[string]configState, len(targets))
 	view := m.newSyncView(ctx)
+	toRaise := map[string]topicPair{}
 	for _, target := range targets {
 		state := configState{readAt: readAt, err: cmp.Or(err, sources[target].err, errs[target])}
 		switch {
@@ -274,7 +297,18 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 		case state.err == nil:
 			have := topicconfig.Target{Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target]}
 			state.conflicts, state.syncing = view.conflicts(target, meta.Topics[target].ID, sources[target], have)
+			if slices.ContainsFunc(state.deletingUntilSync(), func(c topicconfig.Conflict) bool { return isNew(target, c) }) {
+				toRaise[target] = topicPair{sources[target], have}
+			}
 		}
+		states[target] = state
+	}
+
+	for target, raised := range m.raiseSynced(ctx, view, meta, toRaise) {
+		have := toRaise[target].target
+		have.Configs = topicconfig.With(have.Configs, raised.applied)
+		state := states[target]
+		state.conflicts, state.syncing = view.conflicts(target, meta.Topics[target].ID, sources[target], have)
 		states[target] = state
 	}
 	return states
@@ -312,14 +346,14 @@ func conflictEvent(source, message, reason string) events.Event {
 	}
 }
 
-// maxStoredConflicts limits how many config conflict events are stored at once. The store keeps only offsets.MaxEvents
+// maxStoredEvents limits how many events about configs are stored at once. The store keeps only offsets.MaxEvents
 // events, and a wrong broker default that affects thousands of topics must not evict the error events.
-const maxStoredConflicts = 100
+const maxStoredEvents = 100
 
-// reportConflicts emits events and stores them, because the controller lists stored events only.
-func (m *Manager) reportConflicts(ctx context.Context, reports []events.Event) {
+// storeEvents emits events and stores them, because the controller lists stored events only.
+func (m *Manager) storeEvents(ctx context.Context, reports []events.Event) {
 	for i, e := range reports {
-		if i < maxStoredConflicts {
+		if i < maxStoredEvents {
 			m.deps.Events.EmitStored(e)
 		} else {
 			m.deps.Events.Emit(e)

@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/provision"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -104,7 +102,7 @@ func (m *Manager) prepareTarget(ctx context.Context, view syncView, pair *Pair, 
 	var raised provision.Result
 	switch {
 	case policy.Enabled && (created || policy.ExistingTopics):
-		if raised, err = m.raise(ctx, pair, sources, target); err != nil {
+		if raised, err = m.raiseBeforeStart(ctx, name, sources, target); err != nil {
 			return err
 		}
 	case !created && records[name].SuggestsOtherCreator(set):
@@ -119,6 +117,21 @@ func (m *Manager) prepareTarget(ctx context.Context, view syncView, pair *Pair, 
 		}
 	}
 	return nil
+}
+
+// raiseBeforeStart returns errReadAgain if it has changed a config. Otherwise the result has the changes that the target
+// has not applied.
+func (m *Manager) raiseBeforeStart(
+	ctx context.Context, name string, sources sourceSet, target topicconfig.Target,
+) (provision.Result, error) {
+	raised := m.raise(ctx, map[string]topicPair{name: {sources, target}})[name]
+	switch {
+	case unlessRejected(raised.Err) != nil:
+		return raised.Result, fmt.Errorf("change the configs of target topic %s: %w", name, raised.Err)
+	case len(raised.applied) > 0:
+		return raised.Result, errReadAgain
+	}
+	return raised.Result, nil
 }
 
 // holdUnapplied returns the error of a topic that would lose records because the target does not apply a config.
@@ -152,45 +165,4 @@ func (m *Manager) hold(name, writer string, prerequisites []topicconfig.Conflict
 		topicconfig.AlterCommand(m.cfg.TargetBootstrap, name, topicconfig.Resolving(prerequisites)),
 		topicconfig.IntendedHint,
 	)
-}
-
-// raise lets a pair's target topic keep and accept all records of its sources. It returns errReadAgain if it has changed a
-// config. Otherwise the result has the changes that the target has not applied.
-func (m *Manager) raise(
-	ctx context.Context, pair *Pair, sources sourceSet, target topicconfig.Target,
-) (provision.Result, error) {
-	name := pair.Mapping.Target
-	changes := sources.policy.Raises(sources.topics, target)
-	writer := provision.Writer{
-		Admin: m.deps.TargetAdmin,
-		UnsafeAlone: func(_ string, accepted map[string]string) []string {
-			return sources.policy.UnsafeAlone(sources.topics, target, accepted)
-		},
-	}
-	result := writer.Alter(ctx, map[string]map[string]string{name: changes})[name]
-	if rejected(result.Err) {
-		m.deps.Log.Warn("failed to change the configs of a target topic", "topic", name, "error", result.Err)
-		return result, nil
-	}
-	if result.Err != nil {
-		return result, fmt.Errorf("change the configs of target topic %s: %w", name, result.Err)
-	}
-
-	var applied []string
-	for _, key := range slices.Sorted(maps.Keys(changes)) {
-		if _, differs := result.Difference(key); !differs {
-			applied = append(applied, fmt.Sprintf("%s=%s (was %s)", key, changes[key], pair.Configs[key]))
-		}
-	}
-	if len(applied) == 0 {
-		return result, nil
-	}
-	m.deps.Events.EmitStored(events.Event{
-		Type:     events.ConfigSynced,
-		Severity: events.Info,
-		Topic:    pair.Mapping.Source,
-		Message:  "a config of the target topic was changed",
-		Reason:   fmt.Sprintf("set %s on target topic %s before the route's first record", strings.Join(applied, ", "), name),
-	})
-	return result, errReadAgain
 }

@@ -55,9 +55,11 @@ type Manager struct {
 	deps      Deps
 	selection atomic.Pointer[lineage.Selection] // the current topic selection; used instead of cfg.Selection
 
-	mu          sync.Mutex // guards the maps, whose keys are target topics
-	cache       map[string]*cachedTopic
-	unconfirmed map[string]int32 // the partition count before a CreatePartitions request with an unknown outcome
+	mu            sync.Mutex // guards the maps, whose string keys are target topics
+	cache         map[string]*cachedTopic
+	tracked       map[route.Partition]string // the target topic of each source partition; see Track
+	trackedCounts map[string]int
+	unconfirmed   map[string]int32 // the partition count before a CreatePartitions request with an unknown outcome
 
 	deadLetterTopics map[string]route.TopicID // the topics that checkDeadLetterTopic has accepted
 }
@@ -65,10 +67,12 @@ type Manager struct {
 // NewManager returns a Manager. It does no I/O.
 func NewManager(cfg Config, deps Deps) *Manager {
 	m := &Manager{
-		cfg:         cfg,
-		deps:        deps,
-		cache:       map[string]*cachedTopic{},
-		unconfirmed: map[string]int32{},
+		cfg:           cfg,
+		deps:          deps,
+		cache:         map[string]*cachedTopic{},
+		tracked:       map[route.Partition]string{},
+		trackedCounts: map[string]int{},
+		unconfirmed:   map[string]int32{},
 
 		deadLetterTopics: map[string]route.TopicID{},
 	}
@@ -186,7 +190,7 @@ func (m *Manager) create(
 		DefaultReplicas: m.deps.TargetAdmin.DefaultReplicas(ctx, specs[0].Name, broker),
 	}
 	results := creator.Create(ctx, specs)
-	m.reportConflicts(ctx, notAppliedEvents(specs, results, groups))
+	m.storeEvents(ctx, notAppliedEvents(specs, results, groups))
 	return results
 }
 

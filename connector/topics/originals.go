@@ -117,5 +117,5 @@ func (m *Manager) reportDeviations(
 			"that you need manually", name, strings.Join(deviations[name], "; "))
 		reports = append(reports, conflictEvent(groups[name][0], "the topic was created without its former settings", reason))
 	}
-	m.reportConflicts(ctx, reports)
+	m.storeEvents(ctx, reports)
 }

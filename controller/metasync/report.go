@@ -22,11 +22,7 @@ const maxEvents = 100
 // eventTemplates returns the event for an applied change and the event for a problem.
 func eventTemplates(kind Kind) (synced, failed events.Event) {
 	if kind == Configs {
-		return events.Event{
-				Type:     events.ConfigSynced,
-				Severity: events.Info,
-				Message:  "a config of the target topic was changed",
-			},
+		return events.OfSyncedConfig(""),
 			events.Event{Type: events.ConfigConflict, Severity: events.Warning, Message: "topic configs cannot be synced"}
 	}
 	return events.Event{Type: events.ACLSynced, Severity: events.Info, Message: "an ACL on the target was changed"},

@@ -232,6 +232,11 @@ func Of(p route.Partition, t Type, s Severity, message string) Event {
 	return Event{Type: t, Severity: s, Topic: p.Topic, Partition: &n, Message: message}
 }
 
+// OfSyncedConfig returns the event config_synced for a source topic. Workers and config sync both change configs.
+func OfSyncedConfig(topic string) Event {
+	return Event{Type: ConfigSynced, Severity: Info, Topic: topic, Message: "a config of the target topic was changed"}
+}
+
 // Range adds the first and last source offset that the event is about.
 func (e Event) Range(first, last route.Offset) Event {
 	e.FirstOffset = &first

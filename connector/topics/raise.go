@@ -1,0 +1,93 @@
+package topics
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/provision"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// topicPair holds the configs of a target topic and of its source topics.
+type topicPair struct {
+	sources sourceSet
+	target  topicconfig.Target
+}
+
+// raiseResult is the result of raise for one target topic.
+type raiseResult struct {
+	provision.Result
+
+	applied map[string]string // the changed configs
+}
+
+// raise lets target topics keep and accept all records of their sources, and emits an event for each changed topic. The
+// changes delete nothing, so they need none of the checks of config sync. The route must manage the topics alone.
+func (m *Manager) raise(ctx context.Context, pairs map[string]topicPair) map[string]raiseResult {
+	changes := make(map[string]map[string]string, len(pairs))
+	for name, pair := range pairs {
+		changes[name] = pair.sources.policy.Raises(pair.sources.topics, pair.target)
+	}
+	writer := provision.Writer{
+		Admin: m.deps.TargetAdmin,
+		UnsafeAlone: func(name string, accepted map[string]string) []string {
+			pair := pairs[name]
+			return pair.sources.policy.UnsafeAlone(pair.sources.topics, pair.target, accepted)
+		},
+	}
+
+	results := make(map[string]raiseResult, len(pairs))
+	var reports []events.Event
+	for name, result := range writer.Alter(ctx, changes) {
+		if result.Err != nil {
+			m.deps.Log.Warn("failed to change the configs of a target topic", "topic", name, "error", result.Err)
+			results[name] = raiseResult{Result: result}
+			continue
+		}
+		applied := changes[name]
+		for _, difference := range result.Differences {
+			delete(applied, difference.Key)
+		}
+		results[name] = raiseResult{Result: result, applied: applied}
+		if len(applied) > 0 {
+			reports = append(reports, raisedEvent(name, pairs[name], applied))
+		}
+	}
+	m.storeEvents(ctx, reports)
+	return results
+}
+
+func raisedEvent(name string, pair topicPair, applied map[string]string) events.Event {
+	var texts []string
+	for _, key := range slices.Sorted(maps.Keys(applied)) {
+		texts = append(texts, fmt.Sprintf("%s=%s (was %s)", key, applied[key], pair.target.Configs[key]))
+	}
+	return events.OfSyncedConfig(pair.sources.names[0]).
+		Because(fmt.Sprintf("set %s on target topic %s", strings.Join(texts, ", "), name))
+}
+
+// raiseSynced calls raise for those topics whose configs the route is known to sync. It omits a topic for which that
+// cannot be read, because the caller then reports the conflict.
+func (m *Manager) raiseSynced(
+	ctx context.Context, view syncView, meta *wire.Metadata, pairs map[string]topicPair,
+) map[string]raiseResult {
+	if len(pairs) == 0 {
+		return nil
+	}
+	settings, failed := m.deps.TargetAdmin.DescribeTopicSettings(ctx, nil, slices.Collect(maps.Keys(pairs))...)
+	synced := map[string]topicPair{}
+	for name, pair := range pairs {
+		writer, err := view.otherWriter(name, pair.sources)
+		alone := writer == "" && unlessRejected(err) == nil
+		created := view.records()[name].Owns(meta.Topics[name].ID, settings[name].Overrides)
+		if alone && failed[name] == nil && (created || view.policy.ExistingTopics) {
+			synced[name] = pair
+		}
+	}
+	return m.raise(ctx, synced)
+}
