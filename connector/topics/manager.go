@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/provision"
@@ -214,15 +215,10 @@ func notAppliedEvents(specs []Topic, results map[string]provision.Result, groups
 
 	for text, names := range byDifferences {
 		first := slices.Min(names)
-		subject := first
-		if len(names) > 1 {
-			subject += fmt.Sprintf(" and %d more", len(names)-1)
-		}
-		report := conflictEvent(groups[first][0], "the target topic has the target's own value for a config",
-			fmt.Sprintf("created target topic %s without %s", subject, text))
-		if !breaksRule[text] { // only an operator's own value needs a correction
-			report.Type = events.ConfigNotApplied
-			report.Severity = events.Info
+		report := events.OfUnappliedConfig(groups[first][0]).
+			Because(fmt.Sprintf("created target topic %s without %s", human.AndMore(first, len(names)-1), text))
+		if breaksRule[text] { // only an operator's own value needs a correction
+			report = conflictEvent(report.Topic, report.Message, report.Reason)
 		}
 		reports = append(reports, report)
 	}

@@ -2,11 +2,11 @@ package finding
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/cmdline"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -119,10 +119,7 @@ func (c Context) describe(reason Reason, ruled ruling, facts []Fact) Finding {
 			examples = append(examples, example{shorten(fact.Subject, maxNameBytes), shorten(fact.Detail, maxDetailBytes)})
 		}
 	}
-	found.Message = c.withClusters(joinExamples(examples))
-	if found.Count > maxExamples {
-		found.Message += fmt.Sprintf(" and %d more", found.Count-maxExamples)
-	}
+	found.Message = human.AndMore(c.withClusters(joinExamples(examples)), found.Count-maxExamples)
 
 	text := reason.Code.Entry().TextIn(c.Procedures...)
 	if reason.OfStatus {

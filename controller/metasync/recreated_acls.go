@@ -1,7 +1,6 @@
 package metasync
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -109,15 +109,12 @@ func (r *aclRound) recordRecreated() {
 		return
 	}
 
-	reason := slices.MinFunc(repeated, func(a, b admin.Binding) int { return strings.Compare(a.String(), b.String()) }).String()
-	if len(repeated) > 1 {
-		reason += fmt.Sprintf(" and %d more", len(repeated)-1)
-	}
+	first := slices.MinFunc(repeated, func(a, b admin.Binding) int { return strings.Compare(a.String(), b.String()) })
 	r.deps.Events.Emit(events.Event{
 		Type:     events.ACLSyncFailed,
 		Severity: events.Warning,
 		Message:  "another tool keeps deleting synced ACLs on the target",
-		Reason:   reason,
+		Reason:   human.AndMore(first.String(), len(repeated)-1),
 	})
 }
 

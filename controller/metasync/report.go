@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -60,20 +61,13 @@ func (s *Syncer) reportChanges(
 		}
 	}
 	for _, c := range examples {
-		others := ""
-		if n := affected[c.Reason]; n > 1 {
-			others = fmt.Sprintf(" and %d more", n-1)
-		}
 		problem := failed
-		if c.dropped {
-			problem = events.Event{
-				Type:     events.ConfigNotApplied,
-				Severity: events.Info,
-				Message:  "the target topic has the target's own value for a config",
-			}
-		}
 		problem.Topic = c.source
-		problems = append(problems, problem.Because(fmt.Sprintf("did not %s%s: %s", c, others, c.Reason)))
+		if c.dropped {
+			problem = events.OfUnappliedConfig(c.source)
+		}
+		subject := human.AndMore(c.String(), affected[c.Reason]-1)
+		problems = append(problems, problem.Because(fmt.Sprintf("did not %s: %s", subject, c.Reason)))
 	}
 	s.emit(done)
 	s.emit(problems)

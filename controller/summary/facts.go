@@ -156,7 +156,7 @@ func groupNames(groups *status.GroupAmount) string {
 	if groups.Groups == 1 {
 		return "group " + shorten(groups.Most, maxName)
 	}
-	return "group " + shorten(groups.Most, maxName) + " and " + human.Count(groups.Groups-1) + " more"
+	return human.AndMore("group "+shorten(groups.Most, maxName), groups.Groups-1)
 }
 
 // amount returns a sentence about the groups that skip or repeat records, or "" if there is none. A number of offsets is an

@@ -144,7 +144,7 @@ func firstNames(names []string, limit int) string {
 	if shown == len(names) {
 		return human.And(names)
 	}
-	return strings.Join(names[:shown], ", ") + " and " + human.Count(len(names)-shown) + " more"
+	return human.AndMore(strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
 // shorten cuts a text after a word or a list item, but never within a command.

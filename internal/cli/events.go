@@ -164,7 +164,7 @@ func eventSubject(e *events.Counted) string {
 	case e.Partition == nil:
 		return e.Topic
 	case len(e.Partitions) > 1:
-		return fmt.Sprintf("%s-%d and %d more", e.Topic, *e.Partition, len(e.Partitions)-1)
+		return human.AndMore(fmt.Sprintf("%s-%d", e.Topic, *e.Partition), len(e.Partitions)-1)
 	default:
 		return fmt.Sprintf("%s-%d", e.Topic, *e.Partition)
 	}

@@ -237,6 +237,12 @@ func OfSyncedConfig(topic string) Event {
 	return Event{Type: ConfigSynced, Severity: Info, Topic: topic, Message: "a config of the target topic was changed"}
 }
 
+// OfUnappliedConfig returns the event config_not_applied for a source topic.
+func OfUnappliedConfig(topic string) Event {
+	const message = "the target topic has the target's own value for a config"
+	return Event{Type: ConfigNotApplied, Severity: Info, Topic: topic, Message: message}
+}
+
 // Range adds the first and last source offset that the event is about.
 func (e Event) Range(first, last route.Offset) Event {
 	e.FirstOffset = &first

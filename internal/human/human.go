@@ -43,7 +43,16 @@ func FirstNames(names []string) string {
 	if len(names) <= shown {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %s more", strings.Join(names[:shown], ", "), Count(len(names)-shown))
+	return AndMore(strings.Join(names[:shown], ", "), len(names)-shown)
+}
+
+// AndMore adds the number of omitted items to the text of the first ones, as in "orders and 1,200 more". It returns the
+// text unchanged if the number is not positive.
+func AndMore(first string, omitted int) string {
+	if omitted <= 0 {
+		return first
+	}
+	return first + " and " + Count(omitted) + " more"
 }
 
 // Bytes returns a size in the largest decimal unit in which it is at least 1, such as "4.2 kB".

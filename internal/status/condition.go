@@ -211,7 +211,7 @@ func (c *Condition) summary(text string, now time.Time) string {
 	}
 	switch {
 	case c.Count > 1:
-		return fmt.Sprintf("%s (%s and %s more)", text, c.Subjects[0], human.Count(c.Count-1))
+		return fmt.Sprintf("%s (%s)", text, human.AndMore(c.Subjects[0], c.Count-1))
 	case c.Count == 1:
 		return text + " (" + c.Subjects[0] + ")"
 	case c.Severity != Info && !c.Since.IsZero() && now.Sub(c.Since) >= time.Second:

@@ -64,7 +64,7 @@ func describeFault(faults finding.Set, fault *finding.Fact) string {
 		}
 	}
 	if len(subjects) > 1 {
-		text += fmt.Sprintf(" (%s and %s more)", fault.Subject, human.Count(len(subjects)-1))
+		text += " (" + human.AndMore(fault.Subject, len(subjects)-1) + ")"
 	} else if fault.Subject != "" {
 		text += " (" + fault.Subject + ")"
 	}

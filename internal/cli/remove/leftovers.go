@@ -256,5 +256,5 @@ func counted(names []string, noun string) string {
 	if len(names) == 1 {
 		return fmt.Sprintf("1 %s (%s)", noun, names[0])
 	}
-	return fmt.Sprintf("%s (%s and %s more)", human.Plural(len(names), noun), names[0], human.Count(len(names)-1))
+	return fmt.Sprintf("%s (%s)", human.Plural(len(names), noun), human.AndMore(names[0], len(names)-1))
 }
