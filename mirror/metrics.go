@@ -27,9 +27,10 @@ type metrics struct {
 type counts struct {
 	records, bytes, raw, rewritten prometheus.Counter
 	truncated                      prometheus.Counter // records that were skipped because the source had deleted them
-	returned                       prometheus.Counter
-	avoided                        prometheus.Counter // shared by all topics
-	latency                        prometheus.Histogram
+	// returned creates its series at the first call, because most routes never have such records.
+	returned func() prometheus.Counter
+	avoided  prometheus.Counter // shared by all topics
+	latency  prometheus.Histogram
 
 	// metrics.mu guards these two fields.
 	lanes   map[*Lane]bool
@@ -58,7 +59,7 @@ func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane) *
 		skipped: counter("causeway_skipped_records_total",
 			"Source offsets that were not copied: source_truncated, oversized or refused.", "topic", "reason"),
 		returned: counter("causeway_returned_records_total",
-			"Records that loops: drop has not copied, because they came from the target.", "topic"),
+			"Records that loops: drop has not copied, because they came from the target. Absent until the first one.", "topic"),
 		avoided: factory.NewCounter(prometheus.CounterOpts{
 			Name:        "causeway_duplicates_avoided_total",
 			ConstLabels: labels,
@@ -92,7 +93,7 @@ func (m *metrics) countsLocked(topic string) *counts {
 			raw:       m.batches.WithLabelValues(topic, "raw"),
 			rewritten: m.batches.WithLabelValues(topic, "rewrite"),
 			truncated: m.skipped.WithLabelValues(topic, string(events.SourceTruncated)),
-			returned:  m.returned.WithLabelValues(topic),
+			returned:  sync.OnceValue(func() prometheus.Counter { return m.returned.WithLabelValues(topic) }),
 			avoided:   m.avoided,
 			latency:   m.latency,
 			lanes:     map[*Lane]bool{},

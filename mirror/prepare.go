@@ -90,7 +90,7 @@ func (l *Lane) handle(prep *preparer) {
 		l.pos.fetched(l.stream.now(), true, false)
 	}
 	if prep.returned > 0 {
-		l.counts.returned.Add(float64(prep.returned))
+		l.counts.returned().Add(float64(prep.returned))
 	}
 	if l.out.slow() {
 		detach(prep.out)

@@ -32,7 +32,7 @@ func TestReturnedRecordsAreCounted(t *testing.T) {
 	require.EqualValues(t, 2, at.Sequence)
 	require.Zero(t, r.lane.Status().LagRecords)
 	require.NoError(t, testutil.GatherAndCompare(r.reg, strings.NewReader(`
-# HELP causeway_returned_records_total Records that loops: drop has not copied, because they came from the target.
+# HELP causeway_returned_records_total Records that loops: drop has not copied, because they came from the target. Absent until the first one.
 # TYPE causeway_returned_records_total counter
 causeway_returned_records_total{route="@a@b@1",topic="t"} 3
 `), "causeway_returned_records_total"))
