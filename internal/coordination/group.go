@@ -177,6 +177,8 @@ func (m *groupMember) explain(err error) error {
 			"group.max.session.timeout.ms: %w", m.group.SessionTimeout, err)
 	case errors.Is(err, kerr.InconsistentGroupProtocol):
 		err = fmt.Errorf("another application uses this group; choose another coordination.name: %w", err)
+	case m.memberID != "": // the cluster has accepted the security settings
+		err = clients.ExplainFranzDisconnect(m.group.Cluster, err)
 	}
 	return fmt.Errorf("cannot join group %s on %s: %w",
 		m.group.Name, m.group.Cluster.Label(), cluster.ExplainGroupError(err))

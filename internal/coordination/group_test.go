@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -305,4 +306,17 @@ func TestRoutesOfTwoNodesOfOneProcessAreComparedTogether(t *testing.T) {
 	testkit.AwaitTrue(t, func() bool {
 		return len(nodes[0].RoutesOfOthers()) == 2 && len(nodes[0].route.Differences()) == 0
 	})
+}
+
+func TestClosedConnectionOfAMemberIsNotBlamedOnTheSecuritySettings(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t)
+	p0 := e.start("p0", nil)
+	awaitRoster(t, "p0", 1, p0)
+	e.fake.ControlKey(int16(kmsg.Heartbeat), func(kmsg.Request) (kmsg.Response, error, bool) {
+		e.fake.KeepControl()
+		return nil, errors.New("close the connection"), true
+	})
+	testkit.AwaitTrue(t, func() bool { return errors.Is(p0.Problem(), io.EOF) })
+	require.NotErrorAs(t, p0.Problem(), new(*kgo.ErrFirstReadEOF))
 }

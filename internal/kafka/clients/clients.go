@@ -178,3 +178,13 @@ func NewFranz(ctx context.Context, cfg cluster.Config, purpose string, more ...k
 	opts = append(opts, kgo.WithContext(context.WithoutCancel(ctx)), kgo.DisableClientMetrics())
 	return kgo.NewClient(append(opts, more...)...)
 }
+
+// ExplainFranzDisconnect replaces franz-go's error for a connection that was closed before its first response with a
+// *cluster.DisconnectError. It returns any other error unchanged. Call it only if the cluster has accepted an earlier request
+// of the client: franz-go suggests that TLS or SASL is missing, which is then wrong.
+func ExplainFranzDisconnect(cfg cluster.Config, err error) error {
+	if closed, found := errors.AsType[*kgo.ErrFirstReadEOF](err); found {
+		return cfg.ExplainDisconnect(cluster.StageEstablished, closed.Unwrap())
+	}
+	return err
+}

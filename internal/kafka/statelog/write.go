@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kv"
 )
 
@@ -171,6 +172,7 @@ func (l *Log) send(ctx context.Context, records []record, alone bool) (outcome, 
 			result.last = max(result.last, k.Offset)
 			if err != nil {
 				result.failed = append(result.failed, r)
+				err = clients.ExplainFranzDisconnect(l.cfg.Cluster, err) // prepare has used the same settings
 				result.cause = cmp.Or(result.cause, l.explain("Write", err))
 			}
 			left--
