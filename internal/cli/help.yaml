@@ -20,6 +20,7 @@ causeway check:
     Use `--probe` if the target is a hosted service, or is not Apache Kafka. The probe writes to a temporary topic
     `causeway-probe-ID`, and prints which guarantees and features hold, and the settings to use. It needs `Create`, `Write`,
     `Read` and `Delete` on that topic, and deletes the topic even after Ctrl-C. A second signal skips the deletion.
+    A feature that the target lacks, and that the route does not need, is marked `unused`.
   examples: |
     causeway check --config causeway.yaml
     causeway check --source kafka-a:9092 --target kafka-b:9092 --topics orders --probe

@@ -78,7 +78,7 @@ type probedFeature struct {
 
 	title string
 	// ifUnavailable is the severity if the target lacks the feature: Error if the route cannot run without it, Warning
-	// if the route runs with limits, and OK if the route does not use it.
+	// if the route runs with limits, and Unused if the route does not use it.
 	ifUnavailable Severity
 	remedy        string // for a target on which the feature is broken or unavailable
 }
@@ -88,7 +88,7 @@ func (p probeReport) features() []probedFeature {
 		if used {
 			return severity
 		}
-		return OK
+		return Unused
 	}
 	exactlyOnce := !p.route.AtLeastOnce()
 	preserves := p.route.PreserveOffsets
@@ -122,7 +122,7 @@ func (p probeReport) addAll() {
 
 		at := result{feature.severity(found), probePrefix + string(feature.Feature), string(found.Status), found.Reason, ""}
 		switch {
-		case at.Severity == OK:
+		case at.Severity == OK, at.Severity == Unused:
 		case found.Failed:
 			at.Fix = probeAgain
 		case found.Status == probe.NotTested:
@@ -186,7 +186,7 @@ func (f probedFeature) severity(found probe.Result) Severity {
 		return OK
 	case found.Status == probe.Unavailable:
 		return f.ifUnavailable
-	case found.Status == probe.Broken && f.Feature == probe.ExactlyOnce && f.ifUnavailable == OK:
+	case found.Status == probe.Broken && f.Feature == probe.ExactlyOnce && f.ifUnavailable == Unused:
 		return Warning // the route already has the setting that the probe would advise
 	case found.Status == probe.Broken:
 		// The mirror takes an accepted DeleteRecords or WriteTxnMarkers request for proof that the feature works.

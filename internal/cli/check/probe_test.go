@@ -126,6 +126,7 @@ func TestProbeReportsWhatTheResultsMeanForTheRoute(t *testing.T) {
 
 		fmt.Fprintf(&text, "# %s {%s}\n", row.name, row.route)
 		for _, f := range report.Findings {
+			require.False(t, f.Severity == OK && f.Value == string(probe.Unavailable), "%s: %s", row.name, f)
 			fmt.Fprintln(&text, f)
 		}
 	}

@@ -14,6 +14,7 @@ type Severity string
 // The severities.
 const (
 	OK      Severity = "ok"
+	Unused  Severity = "unused"  // the target lacks a feature that the route does not need
 	Warning Severity = "warning" // the mirror would run, but may skip topics, change records or fail later
 	Error   Severity = "error"   // the mirror would halt a partition or lose data
 )
