@@ -176,7 +176,11 @@ func (c *Context) exceptionOf(group []*problem) status.Exception {
 
 	var others []string
 	for _, other := range group[1:] {
-		others = append(others, c.withNames(cmp.Or(other.Summary, other.Code.Entry().Summary)))
+		summary := cmp.Or(other.Summary, other.Code.Entry().Summary)
+		if summary == cmp.Or(first.Summary, first.Code.Entry().Summary) { // only the subjects differ
+			summary = cmp.Or(other.Message, summary)
+		}
+		others = append(others, c.withNames(summary))
 	}
 	if len(others) > 0 {
 		text += ". Also: " + shorten(others[0], maxOthers)

@@ -133,18 +133,41 @@ func (c *Context) dataOfPromote(plan *cutover.Plan) string {
 	return sentence(target + " has every record of " + source + apartFrom(lacking(totals)))
 }
 
-// strandedOf describes the records that the old source has after the cutover offsets. addDeletions has those of a
-// rebuilt topic.
-func (c *Context) strandedOf(plan *cutover.Plan) string {
+// keptTails describes the records that the old source has after the cutover offsets, in the topics that are not rebuilt.
+type keptTails struct {
+	someTopic bool     // a topic is not rebuilt
+	unknown   bool     // a partition has not been measured
+	records   int64    // an upper bound
+	topics    []string // those with such records
+}
+
+func keptTailsOf(plan *cutover.Plan) (kept keptTails) {
+	if plan.RebuildsAll() || plan.Kind == cutover.Undo { // an undo mirrors those records
+		return kept
+	}
 	rebuilt := plan.RebuiltTopics()
-	var stranded int64
-	var kept, unknown bool
 	for i := range plan.Partitions {
-		if p := &plan.Partitions[i]; !rebuilt[p.Topic] && !plan.Rebuild {
-			kept = true
-			unknown = unknown || p.Missing < 0
-			stranded += p.Missing - p.InGaps
+		p := &plan.Partitions[i]
+		if rebuilt[p.Topic] {
+			continue
 		}
+		kept.someTopic = true
+		kept.unknown = kept.unknown || p.Missing < 0
+		if p.Missing > p.InGaps {
+			kept.records += p.Missing - p.InGaps
+			kept.topics = append(kept.topics, p.Topic)
+		}
+	}
+	kept.topics = slices.Compact(kept.topics)
+	return kept
+}
+
+// strandedOf describes the kept tails. addDeletions has the records of a rebuilt topic.
+func (c *Context) strandedOf(plan *cutover.Plan) string {
+	kept := keptTailsOf(plan)
+	where := ""
+	if plan.Rebuilds() { // the reader must not take these records for those of a deleted topic
+		where = ", in " + firstNames(kept.topics, maxTopics)
 	}
 
 	source := cluster(c.Source)
@@ -154,14 +177,17 @@ func (c *Context) strandedOf(plan *cutover.Plan) string {
 	// A topic that waits for the source has not been measured, so the report lacks its partitions.
 	unread := slices.ContainsFunc(findings, func(f finding.Finding) bool { return f.Code.DegradesSource() })
 	switch {
-	case !kept:
+	case !kept.someTopic:
 		return ""
-	case unknown || unread || stranded > 0 && inexact:
+	case kept.unknown || unread || kept.records > 0 && inexact:
 		return sentence(source + " may have records that were never mirrored to " + target + "; their number is unknown")
-	case stranded > 0:
-		return sentence(source + " keeps up to " + human.Plural(stranded, "record") + " that never reached " + target)
+	case kept.records > 0:
+		return sentence(source + " keeps up to " + human.Plural(kept.records, "record") + " that never reached " + target + where)
 	case plan.Totals.InGaps > 0:
 		return sentence(target + " lacks only the records of " + knownGaps)
+	}
+	if plan.Rebuilds() {
+		return "No record was left behind in the topics that " + source + " keeps."
 	}
 	return "No record was left behind on " + source + "."
 }
@@ -226,12 +252,18 @@ func (c *Context) addDeletions(s *status.Summary, plan *cutover.Plan) {
 		records += plan.UniqueRecords[i].Records
 		partitions = append(partitions, plan.UniqueRecords[i].Source().String())
 	}
-	unique := fmt.Sprintf("%s that only %s has, in %s", human.Plural(records, "record"), standby,
-		firstNames(slices.Compact(partitions), maxTopics))
+	onlyThere := " that only " + standby + " has"
+	if plan.State == planstate.Done {
+		onlyThere = " that only " + standby + " had"
+	}
+	unique := human.Plural(records, "record") + onlyThere + ", in " + firstNames(slices.Compact(partitions), maxTopics)
 	switch {
 	case plan.Compared && records == 0:
 		add(s, "Lost", "no record")
 	case plan.Compared && c.ExportFile != "":
+		if kept := keptTailsOf(plan); kept.records > 0 { // the file has those too
+			unique += ", and also those that " + standby + " keeps in " + firstNames(kept.topics, maxTopics)
+		}
 		add(s, "Export", c.ExportFile+": "+unique)
 	case plan.Compared && plan.State == planstate.Planned:
 		add(s, "Lost", unique)
@@ -240,7 +272,7 @@ func (c *Context) addDeletions(s *status.Summary, plan *cutover.Plan) {
 	case plan.State == planstate.Planned:
 		add(s, "Lost", "unknown, because the records have not been compared")
 	default:
-		add(s, "Lost", "at most "+human.Plural(records, "record")+" that only "+standby+" has")
+		add(s, "Lost", "at most "+human.Plural(records, "record")+onlyThere)
 	}
 }
 
