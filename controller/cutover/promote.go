@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/boundary"
@@ -670,9 +671,20 @@ func (r *releaser) applyWithheld(ctx context.Context, try *attempt, req metasync
 	return err
 }
 
+// unapplied returns one fact for each topic with config changes, and one for each ACL.
 func unapplied(code status.Code, changes []metasync.Change) (found finding.Set) {
+	byTopic := map[string][]string{}
 	for i := range changes {
-		found.Add(finding.Of(code), changes[i].String()+" ("+changes[i].Reason+")")
+		change := &changes[i]
+		text := change.String() + " (" + change.Reason + ")"
+		if change.Kind == metasync.Configs {
+			byTopic[change.SourceTopic()] = append(byTopic[change.SourceTopic()], text)
+		} else {
+			found.Add(finding.Of(code), text)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
+		found.AddSubject(finding.Of(code), status.ScopeTopic, name, strings.Join(byTopic[name], "; "))
 	}
 	return found
 }

@@ -86,6 +86,17 @@ func (c Context) withClusters(text string) string {
 	return strings.NewReplacer(append(roles, "{source}", source, "{target}", target)...).Replace(text)
 }
 
+// Supersedes reports whether the finding of a step repeats an earlier one that has come from the status, for all its
+// subjects. It is the rule of Set.Distinct for a plan that has started, which keeps findings and no facts.
+func (c Context) Supersedes(found, earlier *Finding) bool {
+	ofStatus := earlier.Summary == c.withClusters(earlier.Code.Entry().Text().Summary)
+	sameKind := found.Code == earlier.Code && found.Effect == earlier.Effect && found.Accepted == earlier.Accepted
+	if !ofStatus || !sameKind || earlier.Count == 0 || earlier.Count > found.Count {
+		return false
+	}
+	return !slices.ContainsFunc(earlier.Subjects, func(name string) bool { return !slices.Contains(found.Subjects, name) })
+}
+
 // maxExamples is the number of subjects that a message names.
 const maxExamples = 10
 

@@ -68,6 +68,9 @@ type Change struct {
 	lost    bool          // the change is Skipped, and a cutover warns that applications lack it
 }
 
+// SourceTopic returns a source topic of the target topic whose config is changed.
+func (c *Change) SourceTopic() string { return c.source }
+
 // ID identifies a change within a plan, and defines the order of the plan.
 func (c *Change) ID() string {
 	kind := "1"

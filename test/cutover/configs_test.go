@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,7 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -160,4 +164,25 @@ func TestReplacedSourceGetsItsOwnConfigsBack(t *testing.T) {
 		p.promoteAndReverse()
 		require.NoError(t, w.a.checkConfigs("orders", own))
 	})
+}
+
+func TestCutoverWarnsOnceOfAConfigThatTheTargetRejects(t *testing.T) {
+	for _, kind := range []cutover.Kind{cutover.Promote, cutover.Failover} {
+		t.Run(string(kind), func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.a.createWith("orders", "segment.bytes=7000000")
+				w.a.produce("orders", 3)
+				kfaketest.RestrictConfigs(w.b.fake, kfaketest.ConfigRules{Rejected: []string{"segment.bytes"}})
+				w.syncConfigs("")
+				p := w.run()
+				p.caughtUp()
+				p.awaitCondition(status.ConfigDiffers, true)
+
+				warnings := p.complete(request{Kind: kind, Accept: status.Accepted{status.RiskSourceReachable}}).Warnings
+				warnings = slices.DeleteFunc(warnings, func(f finding.Finding) bool { return f.Code != status.ConfigDiffers })
+				require.Len(t, warnings, 1)
+				require.Contains(t, warnings[0].Message, "POLICY_VIOLATION")
+			})
+		})
+	}
 }

@@ -286,12 +286,13 @@ func (p *Plan[D]) advance(step string, delayed map[string]bool) (moved bool) {
 }
 
 // addWarnings adds the warnings of a step. If it has repeated a check, its details replace the earlier ones.
-func (p *Plan[D]) addWarnings(warnings []finding.Finding) {
+func (p *Plan[D]) addWarnings(in finding.Context, warnings []finding.Finding) {
 	earlier := len(p.Warnings)
 	for _, warning := range warnings {
 		i := slices.IndexFunc(p.Warnings[:earlier], func(known finding.Finding) bool {
 			sameSubjects := len(warning.Subjects) > 0 && slices.Equal(known.Subjects, warning.Subjects)
-			return known.Summary == warning.Summary && (sameSubjects || reflect.DeepEqual(known, warning))
+			repeated := known.Summary == warning.Summary && (sameSubjects || reflect.DeepEqual(known, warning))
+			return repeated || known.Summary != warning.Summary && in.Supersedes(&warning, &known)
 		})
 		if i >= 0 {
 			p.Warnings[i] = warning

@@ -165,7 +165,7 @@ func (r *runner[D]) attempt(ctx context.Context, old *Plan[D], step string) (nex
 	if result.Err == nil && !attempt.Step.Blocked(found, result.Context.Policy) {
 		next = attempt.Plan
 		moved = next.advance(step, found.Delayed(result.Context.Policy))
-		next.addWarnings(found.List(result.Context, finding.Warns, finding.Warns))
+		next.addWarnings(result.Context, found.List(result.Context, finding.Warns, finding.Warns))
 	}
 	if !moved {
 		next = old.clone()
