@@ -8,7 +8,7 @@
 // The package guarantees the following:
 //   - It reports what is known to prevent a failback, without delaying a run (failback.go).
 //   - It finds the partitions that cannot take writes within seconds, on both clusters and also if they are idle (writes.go).
-//   - It changes nothing on either cluster. A new ACL of the source only makes ACL sync run its next round at once.
+//   - It changes nothing on either cluster. A new ACL or config of the source only makes its sync run at once.
 //   - A run that cannot reach a broker keeps the previous result, which then expires.
 //   - A part that a broker refuses to return is reported as inventory_incomplete, and never counts as covered.
 //   - Access that cannot be read, or that Kafka's ACLs do not show, is reported as access_not_checked (other_access.go).

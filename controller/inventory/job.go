@@ -63,8 +63,8 @@ type Deps struct {
 	// AllowsFailback returns why the configuration or another route does not allow a failback of the topics. It does no I/O,
 	// and it may be nil.
 	AllowsFailback func(topics []metasync.Topic) error
-	// SyncACLs runs a round of ACL sync if that is possible now, and reports whether it has succeeded. It may be nil.
-	SyncACLs func(ctx context.Context) bool
+	// SyncNow is metasync.Syncer.SyncNow. It may be nil.
+	SyncNow func(ctx context.Context, kind metasync.Kind) bool
 	// SetReaders receives the groups that read the topics, before AfterFailover is called. It may be nil.
 	SetReaders func(metasync.Readers)
 }
@@ -257,8 +257,8 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	}
 	defer j.runLock.Unlock()
 	found, err := j.readItems(ctx, topics)
-	if err == nil && j.syncNewACLs(ctx, found) {
-		found, err = j.readItems(ctx, topics)
+	if err == nil && j.syncNewItems(ctx, found) {
+		found, err = j.readItems(admin.ConfigsSince(ctx, admin.Now()), topics)
 	}
 	if err != nil {
 		return nil, err
@@ -294,13 +294,24 @@ func (j *Job) readItems(ctx context.Context, topics []metasync.Topic) ([]status.
 	return uncoveredItems(cfg, f), ctx.Err()
 }
 
-// syncNewACLs runs ACL sync if the target has just begun to lack an ACL, and reports whether it has done so. The forecast
-// has only the ACLs of the latest round, so a newer ACL would otherwise block a promote that is going to copy it.
-func (j *Job) syncNewACLs(ctx context.Context, found []status.Condition) bool {
+// syncNewItems runs ACL sync or config sync if the target has just begun to lack an ACL or a config, and reports whether
+// it has done so. A change that is newer than the latest round would otherwise limit the readiness, or block a promote
+// that is going to copy it.
+func (j *Job) syncNewItems(ctx context.Context, found []status.Condition) (synced bool) {
 	j.mu.Lock()
-	wasCovered := !j.latest.ValidUntil.IsZero() && !status.Has(j.latest.Conditions, status.ACLNotOnTarget)
+	latest := j.latest
 	j.mu.Unlock()
-	return wasCovered && status.Has(found, status.ACLNotOnTarget) && j.deps.SyncACLs != nil && j.deps.SyncACLs(ctx)
+	if j.deps.SyncNow == nil || latest.ValidUntil.IsZero() {
+		return false
+	}
+	isNew := func(code status.Code) bool { return status.Has(found, code) && !status.Has(latest.Conditions, code) }
+	if isNew(status.ACLNotOnTarget) {
+		synced = j.deps.SyncNow(ctx, metasync.ACLs)
+	}
+	if isNew(status.ConfigDiffers) && j.deps.SyncNow(ctx, metasync.Configs) {
+		synced = true
+	}
+	return synced
 }
 
 // checkLeaders finds the partitions that cannot take writes, and the added ones. The clusters are independent, because the

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -122,12 +123,33 @@ func TestACLThatIsNewerThanTheLatestSyncIsNoItem(t *testing.T) {
 	target := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
 	j := newJob(t, source.ListenAddrs(), target.ListenAddrs(), "orders")
 	acl := acls("allow app write transactional_id tx")
-	j.deps.SyncACLs = func(ctx context.Context) bool { return len(j.deps.Target.Admin.CreateBindings(ctx, acl)) == 0 }
+	j.deps.SyncNow = func(ctx context.Context, kind metasync.Kind) bool {
+		return kind == metasync.ACLs && len(j.deps.Target.Admin.CreateBindings(ctx, acl)) == 0
+	}
 	await(t, j, true)
 
 	require.Empty(t, j.deps.Source.Admin.CreateBindings(t.Context(), acl))
 	require.NoError(t, j.Refresh(t.Context()))
 	require.Empty(t, j.Observation().Conditions)
+}
+
+func TestConfigThatIsNewerThanTheLatestSyncIsAnItemOnlyIfSyncFails(t *testing.T) {
+	t.Parallel()
+	source := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+	target := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+	j := newJob(t, source.ListenAddrs(), target.ListenAddrs(), "orders")
+	j.deps.SyncNow = func(ctx context.Context, kind metasync.Kind) bool {
+		return kind == metasync.Configs && j.deps.Target.Admin.SetTopicConfig(ctx, "orders", "retention.ms", "1000") == nil
+	}
+	await(t, j, true)
+	itemsAfter := func(retention string) []string {
+		require.NoError(t, j.deps.Source.Admin.SetTopicConfig(t.Context(), "orders", "retention.ms", retention))
+		require.NoError(t, j.Refresh(admin.ConfigsSince(t.Context(), admin.Now())))
+		return items(j.Observation().Conditions)
+	}
+
+	require.Empty(t, itemsAfter("1000"))
+	require.Equal(t, []string{item(status.ConfigDiffers, "orders")}, itemsAfter("2000"))
 }
 
 func TestDeniedMarkersAreAnItem(t *testing.T) {

@@ -221,14 +221,14 @@ func (s *Syncer) Sync(ctx context.Context) (ready bool, err error) {
 	return ready, err
 }
 
-// SyncACLs is like Sync for the ACLs, and reports whether a round has succeeded. Only the leader may call it. It does not
+// SyncNow is like Sync for one kind, and reports whether a round has succeeded. Only the leader may call it. It does not
 // wait for a running round, which may be waiting for an unreachable source.
-func (s *Syncer) SyncACLs(ctx context.Context) bool {
-	if !s.enabled(ACLs) || !s.syncing.TryLock() {
+func (s *Syncer) SyncNow(ctx context.Context, kind Kind) bool {
+	if !s.enabled(kind) || !s.syncing.TryLock() {
 		return false
 	}
 	defer s.syncing.Unlock()
-	_, err := s.syncKind(ctx, ACLs)
+	_, err := s.syncKind(ctx, kind)
 	return err == nil
 }
 

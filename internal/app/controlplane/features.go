@@ -186,7 +186,7 @@ func (c *Controller) newInventory() *inventory.Job {
 	deps.TopicsChanged = func() { c.DiscoverSoon() }
 	if c.configs != nil {
 		deps.AfterFailover = c.configs.AfterFailover
-		deps.SyncACLs = c.configs.SyncACLs
+		deps.SyncNow = c.configs.SyncNow
 		deps.SetReaders = c.configs.SetReaders
 	}
 
