@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/provision"
@@ -55,9 +56,11 @@ type Manager struct {
 	deps      Deps
 	selection atomic.Pointer[lineage.Selection] // the current topic selection; used instead of cfg.Selection
 
-	mu          sync.Mutex // guards the maps, whose keys are target topics
-	cache       map[string]*cachedTopic
-	unconfirmed map[string]int32 // the partition count before a CreatePartitions request with an unknown outcome
+	mu            sync.Mutex // guards the maps, whose string keys are target topics
+	cache         map[string]*cachedTopic
+	tracked       map[route.Partition]string // the target topic of each source partition; see Track
+	trackedCounts map[string]int
+	unconfirmed   map[string]int32 // the partition count before a CreatePartitions request with an unknown outcome
 
 	deadLetterTopics map[string]route.TopicID // the topics that checkDeadLetterTopic has accepted
 }
@@ -65,10 +68,12 @@ type Manager struct {
 // NewManager returns a Manager. It does no I/O.
 func NewManager(cfg Config, deps Deps) *Manager {
 	m := &Manager{
-		cfg:         cfg,
-		deps:        deps,
-		cache:       map[string]*cachedTopic{},
-		unconfirmed: map[string]int32{},
+		cfg:           cfg,
+		deps:          deps,
+		cache:         map[string]*cachedTopic{},
+		tracked:       map[route.Partition]string{},
+		trackedCounts: map[string]int{},
+		unconfirmed:   map[string]int32{},
 
 		deadLetterTopics: map[string]route.TopicID{},
 	}
@@ -186,7 +191,7 @@ func (m *Manager) create(
 		DefaultReplicas: m.deps.TargetAdmin.DefaultReplicas(ctx, specs[0].Name, broker),
 	}
 	results := creator.Create(ctx, specs)
-	m.reportConflicts(ctx, notAppliedEvents(specs, results, groups))
+	m.storeEvents(ctx, notAppliedEvents(specs, results, groups))
 	return results
 }
 
@@ -210,15 +215,10 @@ func notAppliedEvents(specs []Topic, results map[string]provision.Result, groups
 
 	for text, names := range byDifferences {
 		first := slices.Min(names)
-		subject := first
-		if len(names) > 1 {
-			subject += fmt.Sprintf(" and %d more", len(names)-1)
-		}
-		report := conflictEvent(groups[first][0], "the target topic has the target's own value for a config",
-			fmt.Sprintf("created target topic %s without %s", subject, text))
-		if !breaksRule[text] { // only an operator's own value needs a correction
-			report.Type = events.ConfigNotApplied
-			report.Severity = events.Info
+		report := events.OfUnappliedConfig(groups[first][0]).
+			Because(fmt.Sprintf("created target topic %s without %s", human.AndMore(first, len(names)-1), text))
+		if breaksRule[text] { // only an operator's own value needs a correction
+			report = conflictEvent(report.Topic, report.Message, report.Reason)
 		}
 		reports = append(reports, report)
 	}

@@ -2,11 +2,11 @@ package finding
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/cmdline"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -86,6 +86,17 @@ func (c Context) withClusters(text string) string {
 	return strings.NewReplacer(append(roles, "{source}", source, "{target}", target)...).Replace(text)
 }
 
+// Supersedes reports whether the finding of a step repeats an earlier one that has come from the status, for all its
+// subjects. It is the rule of Set.Distinct for a plan that has started, which keeps findings and no facts.
+func (c Context) Supersedes(found, earlier *Finding) bool {
+	ofStatus := earlier.Summary == c.withClusters(earlier.Code.Entry().Text().Summary)
+	sameKind := found.Code == earlier.Code && found.Effect == earlier.Effect && found.Accepted == earlier.Accepted
+	if !ofStatus || !sameKind || earlier.Count == 0 || earlier.Count > found.Count {
+		return false
+	}
+	return !slices.ContainsFunc(earlier.Subjects, func(name string) bool { return !slices.Contains(found.Subjects, name) })
+}
+
 // maxExamples is the number of subjects that a message names.
 const maxExamples = 10
 
@@ -119,10 +130,7 @@ func (c Context) describe(reason Reason, ruled ruling, facts []Fact) Finding {
 			examples = append(examples, example{shorten(fact.Subject, maxNameBytes), shorten(fact.Detail, maxDetailBytes)})
 		}
 	}
-	found.Message = c.withClusters(joinExamples(examples))
-	if found.Count > maxExamples {
-		found.Message += fmt.Sprintf(" and %d more", found.Count-maxExamples)
-	}
+	found.Message = human.AndMore(c.withClusters(joinExamples(examples)), found.Count-maxExamples)
 
 	text := reason.Code.Entry().TextIn(c.Procedures...)
 	if reason.OfStatus {
