@@ -9,18 +9,18 @@ import (
 
 // Assignment adds partitions to this worker and removes them. It implements statemodel.Partitions.
 type Assignment struct {
-	table   *partitionTable
-	claims  *claims
-	drainer *drainer
-	limit   func(topic string) // applies the rate limits that the rules have for a topic
+	table       *partitionTable
+	workerNames *workerNames
+	drainer     *drainer
+	limit       func(topic string) // applies the rate limits that the rules have for a topic
 }
 
 // Online records this worker as the owner in the partition's checkpoint, and assigns the partition to this worker. It
 // waits only for the checkpoint store; the partition starts in the background. It returns an error only if ctx ends or
 // the store has failed. Online is idempotent.
 func (a *Assignment) Online(ctx context.Context, p route.Partition) error {
-	if err := a.claims.claim(ctx, p); err != nil {
-		return fmt.Errorf("claim %s: %w", p, err)
+	if err := a.workerNames.record(ctx, p); err != nil {
+		return fmt.Errorf("store the worker name in the checkpoint of %s: %w", p, err)
 	}
 	a.Add(p)
 	return nil

@@ -168,9 +168,9 @@ func TestOnlineAndOfflineDoNotWaitForKafka(t *testing.T) {
 	defer cancel()
 	require.NoError(t, c.Assignment.Online(ctx, part))
 	at, _ := store.at(t, part)
-	require.Equal(t, "w1", at.Writer, "not claimed")
-	require.True(t, at.Clean, "a claim must not change Clean")
-	require.NoError(t, c.Assignment.Online(ctx, route.Partition{Topic: "nowhere", Partition: 1}), "without a checkpoint there is nothing to claim")
+	require.Equal(t, "w1", at.Writer, "the worker name is not stored")
+	require.True(t, at.Clean, "storing the worker name must not change Clean")
+	require.NoError(t, c.Assignment.Online(ctx, route.Partition{Topic: "nowhere", Partition: 1}), "without a checkpoint there is no name to store")
 	awaitState(t, c, part, status.StateStarting)
 	require.NoError(t, c.Assignment.Offline(ctx, part))
 	require.Len(t, c.Shown(), 1)
@@ -192,20 +192,20 @@ func TestUnavailableStoreIsRetried(t *testing.T) {
 	awaitCopied(t, c, both[0])
 
 	store.down.Store(true)
-	claimed := make(chan error, 1)
-	go func() { claimed <- c.Assignment.Online(t.Context(), both[1]) }() // the test waits for this goroutine
+	online := make(chan error, 1)
+	go func() { online <- c.Assignment.Online(t.Context(), both[1]) }() // the test waits for this goroutine
 	before := stateOf(c, both[0]).Acked
 	load(1000)
 	testkit.AwaitTrue(t, func() bool { return stateOf(c, both[0]).Acked > before }, "a running partition must continue")
 	requests := store.failedCalls.Load()
 	testkit.AwaitTrue(t, func() bool { return store.failedCalls.Load() > requests+2 })
-	require.Empty(t, claimed)
+	require.Empty(t, online)
 	c.Assignment.Add(both[1]) // assign the partition without writing to the store
 	testkit.AwaitTrue(t, func() bool { return strings.Contains(stateOf(c, both[1]).Reason, offsets.ErrUnavailable.Error()) })
 	require.Equal(t, status.StateStarting, stateOf(c, both[1]).State, "an unavailable store must not halt a partition")
 
 	store.down.Store(false)
-	require.NoError(t, <-claimed)
+	require.NoError(t, <-online)
 	caughtUp(t, c, topic)
 	stop()
 	equal(t, k, topic)

@@ -171,26 +171,26 @@ func (c *Connector) buildStarter() {
 	}
 
 	c.starter = &starter{
-		maxBackoff: c.cfg.Timers.RetryBackoffMax,
-		dropLoops:  c.cfg.DropLoops,
-		table:      c.table,
-		reporter:   reporter,
-		drainer:    c.drainer,
-		store:      c.deps.Store,
-		log:        c.deps.Log,
-		source:     c.deps.Source,
-		target:     c.deps.Target,
-		handler:    c.deps.Handler,
-		admit:      c.deps.Admit,
-		owners:     c.deps.Owners,
-		topics:     c.topics,
-		conflicts:  c.conflicts,
-		loops:      c.loops,
-		loopCheck:  c.loopCheck,
-		recovery:   c.recovery,
-		claims:     newClaims(c.deps.Store, c.deps.Worker),
-		spiller:    c.spiller,
-		lanes:      lanes,
+		maxBackoff:  c.cfg.Timers.RetryBackoffMax,
+		dropLoops:   c.cfg.DropLoops,
+		table:       c.table,
+		reporter:    reporter,
+		drainer:     c.drainer,
+		store:       c.deps.Store,
+		log:         c.deps.Log,
+		source:      c.deps.Source,
+		target:      c.deps.Target,
+		handler:     c.deps.Handler,
+		admit:       c.deps.Admit,
+		owners:      c.deps.Owners,
+		topics:      c.topics,
+		conflicts:   c.conflicts,
+		loops:       c.loops,
+		loopCheck:   c.loopCheck,
+		recovery:    c.recovery,
+		workerNames: newWorkerNames(c.deps.Store, c.deps.Worker),
+		spiller:     c.spiller,
+		lanes:       lanes,
 	}
 }
 
@@ -228,7 +228,7 @@ func (c *Connector) buildMonitors() {
 
 func (c *Connector) buildExported() {
 	c.Commands = &Commands{table: c.table, drainer: c.drainer, mirror: c.mirror, handler: c.deps.Handler}
-	c.Assignment = &Assignment{table: c.table, claims: c.starter.claims, drainer: c.drainer, limit: c.Commands.limitNewTopic}
+	c.Assignment = &Assignment{table: c.table, workerNames: c.starter.workerNames, drainer: c.drainer, limit: c.Commands.limitNewTopic}
 	c.Waiter = &Waiter{table: c.table, source: c.deps.Source.Data, targets: c.targets, waits: c.waits}
 	c.Status = &Status{
 		cfg:          c.cfg,

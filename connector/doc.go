@@ -1,4 +1,4 @@
-// Package connector runs the partitions of one route on one worker. It builds the fetcher, the mirror loops and the
+// Package connector runs the partitions of one route on one worker. It builds the fetcher, the streams and the
 // producer, and connects them with one lane (an in-memory send queue) for each partition.
 //
 // A partition starts from its checkpoint, and its target topic exists before anything is sent. Run returns after every

@@ -42,10 +42,10 @@ type starter struct {
 	loopCheck      *lineage.Checker
 
 	// The components that start a partition, in the order of their use.
-	recovery *recovery.Resolver
-	claims   *claims
-	spiller  *spiller
-	lanes    *laneBuilder
+	recovery    *recovery.Resolver
+	workerNames *workerNames
+	spiller     *spiller
+	lanes       *laneBuilder
 }
 
 // run starts the assigned partitions that are not running, and retries with backoff. It returns an error if the
@@ -149,7 +149,7 @@ func (s *starter) startTopic(ctx context.Context, topic *topicStart) error {
 
 	// Clear the Clean flag only after Resolve. Resolve reads the flag to find out whether the previous owner stopped
 	// cleanly, and emits events accordingly.
-	if err := s.claims.markInUse(ctx, result.Checkpoints); err != nil {
+	if err := s.workerNames.markInUse(ctx, result.Checkpoints); err != nil {
 		return err
 	}
 	if err := s.confirmOwner(ctx, topic); err != nil {

@@ -45,7 +45,7 @@ func TestFilter(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			l := newLoop(newPair(r.f, 0), true)
+			l := newLoop(newFetcher(r.f, 0), true)
 			end, err := l.filter(row.from, &kmsg.FetchResponseTopicPartition{RecordBatches: row.records})
 			if row.corrupt != "" {
 				var e *batch.CorruptError

@@ -54,7 +54,7 @@ type health struct {
 func (h *health) fail(fetchLoop *loop, err error) bool {
 	broker := int32(-1)
 	if fetchLoop != nil {
-		broker = fetchLoop.pair.broker
+		broker = fetchLoop.fetcher.broker
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

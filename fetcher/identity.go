@@ -16,12 +16,12 @@ import (
 //
 // LogIdentity stores the end offset, CRC and timestamp (a "mark") of the first and the last batch that were fetched.
 // Whenever the topic may have been recreated, the fetcher reads these two batches again before it passes more records
-// to the lane. Such a fetch is called a probe.
+// to the lane. Such a fetch is called a reread.
 //
 //	          interruption            last batch is not confirmed
-//	verified ─────────────► probeLast ───────────────────────────► probeFirst ──► recreated: the first batch differs
-//	   ▲                        │ last batch is the same               │      ──► diverged: only the last batch differs
-//	   └────────────────────────┴──────────────────────────────────────┘ no evidence of a change
+//	verified ─────────────► rereadLast ───────────────────────────► rereadFirst ──► recreated: the first batch differs
+//	   ▲                        │ last batch is the same                │       ──► diverged: only the last batch differs
+//	   └────────────────────────┴───────────────────────────────────────┘ no evidence of a change
 //
 // If the last batch differs, the log has changed. If the first batch differs too, the topic was recreated. An unclean
 // leader election replaces only the end of the log. If retention or compaction has removed a batch, that does not count
@@ -34,10 +34,10 @@ type LogIdentity struct {
 	state identityState
 	// last is the most recent result of fetching the last batch again and comparing it.
 	last evidence
-	// justProbed is set when a check for a recreated topic ends. It is cleared when the next records are read or
+	// justReread is set when a check for a recreated topic ends. It is cleared when the next records are read or
 	// fetching pauses. While it is set, only an error starts another check. Otherwise, on a slow network, the checks
 	// could repeat forever and no record would be delivered.
-	justProbed bool
+	justReread bool
 	// requested is the time of the last Fetch request that included this partition as an active partition.
 	requested time.Time
 }
@@ -45,8 +45,8 @@ type LogIdentity struct {
 type identityState int8
 
 const (
-	probeLast identityState = iota
-	probeFirst
+	rereadLast identityState = iota
+	rereadFirst
 	verified
 	diverged
 )
@@ -62,12 +62,12 @@ const (
 	aboveLogEnd
 )
 
-// NewLogIdentity returns a LogIdentity that uses the batch fingerprints (marks) stored in a checkpoint. If the
-// checkpoint has no fingerprints, they are read from the source log before the first records are delivered.
+// NewLogIdentity returns a LogIdentity that uses the batch marks stored in a checkpoint. If the
+// checkpoint has no marks, they are read from the source log before the first records are delivered.
 func NewLogIdentity(marks route.LogMarks) *LogIdentity { return &LogIdentity{marks: marks} }
 
-// Marks returns the fingerprints of the first and the last fetched batch, to store in the checkpoint. If a refetched
-// batch differs from its fingerprint, the fingerprints stay unchanged until the fetcher has found the cause.
+// Marks returns the marks of the first and the last fetched batch, to store in the checkpoint. If a refetched
+// batch differs from its mark, the marks stay unchanged until the fetcher has found the cause.
 func (id *LogIdentity) Marks() route.LogMarks {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -82,7 +82,7 @@ func (id *LogIdentity) interrupt() {
 	}
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	id.state = probeLast
+	id.state = rereadLast
 }
 
 // paused records that the partition is not being actively fetched, because it is idle or its lane is full.
@@ -92,7 +92,7 @@ func (id *LogIdentity) paused() {
 	}
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	id.justProbed = false
+	id.justReread = false
 }
 
 // pausedAtLogEnd records that fetching of a partition was paused at the end of the log. Even a very short pause of this
@@ -112,44 +112,44 @@ func (id *LogIdentity) pausedAtLogEnd() {
 func (id *LogIdentity) hotFetch(now time.Time, maxPause time.Duration) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	if now.Sub(id.requested) > maxPause && !id.justProbed && id.state != probeFirst {
-		id.state = probeLast
+	if now.Sub(id.requested) > maxPause && !id.justReread && id.state != rereadFirst {
+		id.state = rereadLast
 	}
 	id.requested = now
 }
 
-// probe is a fetch that reads a previously read batch again, to detect a recreated topic. The zero value means a normal
+// reread is a fetch that reads a previously read batch again, to detect a recreated topic. The zero value means a normal
 // fetch at the lane's position.
-type probe struct {
+type reread struct {
 	active   bool
-	state    identityState // probeLast or probeFirst
+	state    identityState // rereadLast or rereadFirst
 	mark     route.BatchMark
 	offset   route.Offset // the offset to fetch
 	position route.Offset // the lane's position
 }
 
-// nextProbe returns a fetch that reads an earlier batch again, to check for a recreated topic. That fetch replaces the
+// nextReread returns a fetch that reads an earlier batch again, to check for a recreated topic. That fetch replaces the
 // normal fetch at position. It returns the zero value if no check for a recreated topic is needed.
-func (id *LogIdentity) nextProbe(position route.Offset) probe {
+func (id *LogIdentity) nextReread(position route.Offset) reread {
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	p := probe{active: true, state: id.state, mark: id.marks.Last, position: position}
+	p := reread{active: true, state: id.state, mark: id.marks.Last, position: position}
 	switch {
-	case id.state == probeFirst:
+	case id.state == rereadFirst:
 		p.mark = id.marks.First
-	case id.state != probeLast:
-		return probe{}
+	case id.state != rereadLast:
+		return reread{}
 	case id.marks.IsZero() && position <= 0:
 		id.state = verified // no record was read yet, so a recreated topic cannot cause skipped records
-		return probe{}
+		return reread{}
 	}
 	p.offset = cmp.Or(p.mark.Next, position) - 1
 	return p
 }
 
-// inspect compares a refetched batch with the fingerprint in p. If p has no fingerprint, inspect stores the fingerprint
+// inspect compares a refetched batch with the mark in p. If p has no mark, inspect stores the mark
 // of this batch.
-func (id *LogIdentity) inspect(p probe, b batch.Batch) evidence {
+func (id *LogIdentity) inspect(p reread, b batch.Batch) evidence {
 	if p.mark.IsZero() {
 		id.read(route.LogMarks{First: markOf(b), Last: markOf(b)})
 		return sameBatch
@@ -157,40 +157,40 @@ func (id *LogIdentity) inspect(p probe, b batch.Batch) evidence {
 	return compare(p.mark, b)
 }
 
-// probeResult is the conclusion after a batch was fetched again to check for a recreated topic.
-type probeResult int8
+// rereadResult is the conclusion after a batch was fetched again to check for a recreated topic.
+type rereadResult int8
 
 const (
-	probeAgain probeResult = iota + 1
+	rereadAgain rereadResult = iota + 1
 	logUnchanged
 	logTruncated // fetch at the lane's position; the broker or LogIdentity.admit then reports the truncation
 	logRecreated
 )
 
-// probed advances the state machine with the result of comparing a refetched batch.
-func (id *LogIdentity) probed(sent probe, found evidence) probeResult {
+// afterReread advances the state machine with the result of comparing a refetched batch.
+func (id *LogIdentity) afterReread(sent reread, found evidence) rereadResult {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	if id.state != sent.state {
-		return probeAgain // the state has changed since this fetch was sent, so its result is outdated
+		return rereadAgain // the state has changed since this fetch was sent, so its result is outdated
 	}
-	if id.state == probeLast {
+	if id.state == rereadLast {
 		id.last = found
 		if found != sameBatch && !id.marks.IsZero() {
-			id.state = probeFirst
-			return probeAgain
+			id.state = rereadFirst
+			return rereadAgain
 		}
 		id.state = verified
-		id.justProbed = true
+		id.justReread = true
 		return logUnchanged
 	}
 	if found == otherBatch || found == aboveLogEnd || found == aboveHighWatermark && id.last == aboveLogEnd {
-		id.state = probeLast // a retry finds the same difference again
+		id.state = rereadLast // a retry finds the same difference again
 		return logRecreated
 	}
 
 	id.state = verified
-	id.justProbed = true
+	id.justReread = true
 	switch {
 	case id.last == otherBatch && id.marks.Last.Next <= sent.position:
 		id.state = diverged
@@ -203,16 +203,16 @@ func (id *LogIdentity) probed(sent probe, found evidence) probeResult {
 
 // beyondLogEnd is called when the lane's position is beyond the log end offset. It reports whether the first batch must
 // be fetched again, to distinguish a recreated topic from a truncated log.
-func (id *LogIdentity) beyondLogEnd() (probe bool) {
+func (id *LogIdentity) beyondLogEnd() (reread bool) {
 	if id == nil {
 		return false
 	}
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	if id.marks.IsZero() || id.justProbed && id.last == aboveLogEnd {
+	if id.marks.IsZero() || id.justReread && id.last == aboveLogEnd {
 		return false
 	}
-	id.state = probeFirst
+	id.state = rereadFirst
 	id.last = aboveLogEnd
 	return true
 }
@@ -229,16 +229,16 @@ func (id *LogIdentity) admit(recordsAfterLongPoll bool) (ok bool, err error) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	if id.state == diverged {
-		id.state = probeLast
+		id.state = rereadLast
 		return false, errLastBatchDiffers
 	}
-	if recordsAfterLongPoll && !id.justProbed {
-		id.state = probeLast
+	if recordsAfterLongPoll && !id.justReread {
+		id.state = rereadLast
 	}
 	return id.state == verified, nil
 }
 
-// read stores the fingerprints of the first and the last batch of a response that is passed to the lane.
+// read stores the marks of the first and the last batch of a response that is passed to the lane.
 func (id *LogIdentity) read(response route.LogMarks) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -246,14 +246,14 @@ func (id *LogIdentity) read(response route.LogMarks) {
 		id.marks.First = response.First
 	}
 	id.marks.Last = response.Last
-	id.justProbed = false
+	id.justReread = false
 }
 
 func markOf(b batch.Batch) route.BatchMark {
 	return route.BatchMark{Next: b.NextOffset(), CRC: b.CRC(), Timestamp: b.MaxTimestamp()}
 }
 
-// compare compares the stored fingerprint of a batch with the refetched batch b. b is the first batch in the log that
+// compare compares the stored mark of a batch with the refetched batch b. b is the first batch in the log that
 // ends at or after the stored batch's last offset.
 //
 // The log cleaner removes batches and removes records from batches. It never adds a record or moves a record to another

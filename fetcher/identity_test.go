@@ -53,7 +53,7 @@ func TestUncleanElectionIsNotTakenForARecreatedTopic(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		last, first evidence
-		want        probeResult
+		want        rereadResult
 	}{
 		"end replaced":                {otherBatch, sameBatch, logTruncated},
 		"end replaced, start deleted": {otherBatch, noEvidence, logTruncated},
@@ -65,43 +65,43 @@ func TestUncleanElectionIsNotTakenForARecreatedTopic(t *testing.T) {
 		"new empty topic":             {aboveLogEnd, aboveHighWatermark, logRecreated},
 	} {
 		id := NewLogIdentity(route.LogMarks{First: route.BatchMark{Next: 1}, Last: route.BatchMark{Next: 20}})
-		require.Equal(t, probeAgain, id.probed(id.nextProbe(20), tc.last), name)
-		require.Equal(t, tc.want, id.probed(id.nextProbe(20), tc.first), name)
+		require.Equal(t, rereadAgain, id.afterReread(id.nextReread(20), tc.last), name)
+		require.Equal(t, tc.want, id.afterReread(id.nextReread(20), tc.first), name)
 		_, err := id.admit(false)
 		require.Equal(t, tc.last == otherBatch && tc.want == logTruncated, err != nil, name)
 	}
 }
 
-func TestPauseBetweenFetchesNeedsAProbeButCannotStarveThePartition(t *testing.T) {
+func TestPauseBetweenFetchesNeedsARereadButCannotStarveThePartition(t *testing.T) {
 	t.Parallel()
 	marks := route.LogMarks{First: route.BatchMark{Next: 1}, Last: route.BatchMark{Next: 20}}
 	id, now := NewLogIdentity(marks), time.Now()
-	probeAfterPause := func() probe {
+	rereadAfterPause := func() reread {
 		now = now.Add(time.Minute)
 		id.hotFetch(now, time.Second)
-		return id.nextProbe(20)
+		return id.nextReread(20)
 	}
-	require.Equal(t, logUnchanged, id.probed(probeAfterPause(), sameBatch))
-	require.False(t, probeAfterPause().active, "a second probe before any record was read")
+	require.Equal(t, logUnchanged, id.afterReread(rereadAfterPause(), sameBatch))
+	require.False(t, rereadAfterPause().active, "a second reread before any record was read")
 	id.read(marks)
-	require.True(t, probeAfterPause().active)
+	require.True(t, rereadAfterPause().active)
 }
 
 // A topic can be recreated and filled during a very short pause in fetching. The fetcher must detect that, even if the
 // pause is shorter than the normal threshold for checking.
-func TestShortPauseAtTheLogEndNeedsAProbe(t *testing.T) {
+func TestShortPauseAtTheLogEndNeedsAReread(t *testing.T) {
 	t.Parallel()
 	mark := route.BatchMark{Next: 50, CRC: 1}
 	id, now := NewLogIdentity(route.LogMarks{First: mark, Last: mark}), time.Now()
 	id.hotFetch(now, time.Second)
-	require.Equal(t, logUnchanged, id.probed(id.nextProbe(50), sameBatch))
+	require.Equal(t, logUnchanged, id.afterReread(id.nextReread(50), sameBatch))
 
 	id.paused()
 	id.hotFetch(now, time.Second)
-	require.False(t, id.nextProbe(50).active, "backpressure must not cost an extra fetch")
+	require.False(t, id.nextReread(50).active, "backpressure must not cost an extra fetch")
 
 	id.paused()
 	id.pausedAtLogEnd()
 	id.hotFetch(now, time.Second)
-	require.True(t, id.nextProbe(50).active)
+	require.True(t, id.nextReread(50).active)
 }

@@ -102,17 +102,17 @@ func (r *router) assign(ctx context.Context, part *member, lookup lookupResult, 
 			part.routing.replica = -1
 		}
 	}
-	p := r.pairAt(ctx, broker, Index(part.p, r.f.cfg.Fetchers))
-	if !part.move(&placement{pair: p, leader: lookup.at.Leader, epoch: lookup.at.LeaderEpoch, id: lookup.id}) {
+	p := r.fetcherAt(ctx, broker, Index(part.p, r.f.cfg.Fetchers))
+	if !part.move(&placement{fetcher: p, leader: lookup.at.Leader, epoch: lookup.at.LeaderEpoch, id: lookup.id}) {
 		return
 	}
 
 	r.stopWaiting(part)
-	if part.routing.pair != p {
-		if part.routing.pair != nil {
-			part.routing.pair.members--
+	if part.routing.fetcher != p {
+		if part.routing.fetcher != nil {
+			part.routing.fetcher.members--
 		}
-		part.routing.pair = p
+		part.routing.fetcher = p
 		p.members++
 	}
 }
@@ -169,13 +169,13 @@ func (r *router) handleMissing(part *member, err error, now time.Time) {
 	}
 }
 
-// pairAt returns the fetcher with the given index for a broker. It starts a new fetcher if there is none yet.
-func (r *router) pairAt(ctx context.Context, broker int32, index int) *pair {
-	key := pairKey{broker, index}
-	p := r.pairs[key]
+// fetcherAt returns the fetcher with the given index for a broker. It starts a new fetcher if there is none yet.
+func (r *router) fetcherAt(ctx context.Context, broker int32, index int) *fetcher {
+	key := fetcherKey{broker, index}
+	p := r.fetchers[key]
 	if p == nil {
-		p = newPair(r.f, broker)
-		r.pairs[key] = p
+		p = newFetcher(r.f, broker)
+		r.fetchers[key] = p
 		p.start(ctx)
 	}
 	return p

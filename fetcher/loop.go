@@ -29,10 +29,10 @@ const (
 // loop fetches either the active (hot) or the idle (cold) partitions of one fetcher, over its own connection. Other
 // goroutines may access only its message queue, box.
 type loop struct {
-	pair *pair
-	f    *Fetchers
-	hot  bool
-	box  mailbox
+	fetcher *fetcher
+	f       *Fetchers
+	hot     bool
+	box     mailbox
 
 	conn          *wire.Conn
 	backoff       *backoff.Backoff
@@ -60,9 +60,9 @@ type loop struct {
 	epochChecks []epochCheck   // pending OffsetForLeaderEpoch checks, collected by queryLanes
 }
 
-func newLoop(p *pair, hot bool) *loop {
+func newLoop(p *fetcher, hot bool) *loop {
 	return &loop{
-		pair:     p,
+		fetcher:  p,
 		f:        p.f,
 		hot:      hot,
 		box:      mailbox{signal: make(chan struct{}, 1)},
@@ -150,7 +150,7 @@ func (l *loop) connect(ctx context.Context) bool {
 			l.disconnect()
 		}
 	}
-	conn, err := l.f.deps.Client.Dial(ctx, l.pair.broker)
+	conn, err := l.f.deps.Client.Dial(ctx, l.fetcher.broker)
 	if err != nil {
 		l.handleConnError(ctx, err)
 		return false
@@ -195,9 +195,9 @@ func (l *loop) handleConnError(ctx context.Context, err error) {
 		return
 	}
 	if l.f.health.fail(l, err) {
-		l.f.deps.Log.Warn("source broker unreachable", "broker", l.pair.broker, "error", err)
+		l.f.deps.Log.Warn("source broker unreachable", "broker", l.fetcher.broker, "error", err)
 	}
-	l.f.router.post(routerMessage{kind: routeBrokerLost, broker: l.pair.broker})
+	l.f.router.post(routerMessage{kind: routeBrokerLost, broker: l.fetcher.broker})
 	l.backOff(ctx)
 }
 
@@ -219,7 +219,7 @@ func (l *loop) succeeded() {
 	}
 	l.backoff.Reset()
 	if l.f.health.up(l) {
-		l.f.deps.Log.Info("source broker reachable again", "broker", l.pair.broker)
+		l.f.deps.Log.Info("source broker reachable again", "broker", l.fetcher.broker)
 	}
 }
 
@@ -343,7 +343,7 @@ func (l *loop) queryLane(partSlot *slot) {
 		demand.maxBytes = min(demand.maxBytes, l.f.cfg.ColdBytes)
 	}
 	at := partSlot.m.placement.Load()
-	l.planProbe(partSlot, &demand, at)
+	l.planReread(partSlot, &demand, at)
 	if l.deferForValidation(partSlot.m, demand, at) {
 		l.drop(partSlot)
 		return
@@ -364,7 +364,7 @@ func (l *loop) cool(s *slot, now time.Time) {
 	if s.lagging() && min(idle, now.Sub(l.lastData)) < 10*l.f.cfg.ColdAfter {
 		return
 	}
-	s.cooling = s.m.offer(l, l.pair.cold)
+	s.cooling = s.m.offer(l, l.fetcher.cold)
 }
 
 // lagging reports whether two conditions hold: the source log has unfetched records, and the partition's send queue has

@@ -29,11 +29,11 @@ func TestLaggingPartitionStaysHotAfterRejoiningSession(t *testing.T) {
 	waiting.HighWatermark = 1
 	waiting.LastStableOffset = 1
 
-	p := newPair(r.f, 0)
+	p := newFetcher(r.f, 0)
 	next := func(l *loop) *loop {
 		join := func(partition int32) *member {
 			m := &member{p: route.Partition{Topic: "a", Partition: partition}, lane: newLane(0), health: &health{}}
-			m.placement.Store(&placement{pair: p, epoch: -1})
+			m.placement.Store(&placement{fetcher: p, epoch: -1})
 			m.owner.Store(l)
 			l.adopt(m)
 			return m
@@ -79,9 +79,9 @@ func TestLaneWithoutLogOffsetsOpensNewSession(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := newPair(newRig(t, kfaketest.NewCluster(t, kfake.NumBrokers(1)), fast(), 1<<20).f, 0)
+			p := newFetcher(newRig(t, kfaketest.NewCluster(t, kfake.NumBrokers(1)), fast(), 1<<20).f, 0)
 			l, m := p.cold, &member{p: route.Partition{Topic: "a"}, lane: newLane(7), health: &health{}}
-			m.placement.Store(&placement{pair: p, epoch: -1})
+			m.placement.Store(&placement{fetcher: p, epoch: -1})
 			l.session.setVersion(12)
 			join := func() *kmsg.FetchRequest {
 				m.owner.Store(l)
@@ -102,12 +102,12 @@ func TestLaneWithoutLogOffsetsOpensNewSession(t *testing.T) {
 // After a start, all idle partitions leave the hot loop at once.
 func TestLoopWithNothingToFetchFreesItsDroppedPartitions(t *testing.T) {
 	t.Parallel()
-	p := newPair(newRig(t, kfaketest.NewCluster(t, kfake.NumBrokers(1)), fast(), 1<<20).f, 0)
+	p := newFetcher(newRig(t, kfaketest.NewCluster(t, kfake.NumBrokers(1)), fast(), 1<<20).f, 0)
 	l := p.hot
 	l.session.setVersion(12)
 	for n := range int32(manyDropped + 1) {
 		m := &member{p: route.Partition{Topic: "a", Partition: n}, lane: newLane(7), health: &health{}}
-		m.placement.Store(&placement{pair: p, epoch: -1})
+		m.placement.Store(&placement{fetcher: p, epoch: -1})
 		m.owner.Store(l)
 		l.adopt(m)
 	}

@@ -44,10 +44,10 @@ type member struct {
 
 // placement holds a partition's assigned fetcher and the Kafka metadata that the assignment was based on.
 type placement struct {
-	pair   *pair
-	leader int32
-	epoch  int32 // leader epoch; -1 if unknown
-	id     route.TopicID
+	fetcher *fetcher
+	leader  int32
+	epoch   int32 // leader epoch; -1 if unknown
+	id      route.TopicID
 }
 
 // RetryStatus describes a retriable error that currently prevents a partition from being fetched.
@@ -61,7 +61,7 @@ type RetryStatus struct {
 // partition, or if the router has assigned the partition to another fetcher.
 func (m *member) offer(from, to *loop) bool {
 	m.call.Lock()
-	if m.removed || m.owner.Load() != from || m.placement.Load().pair != from.pair || m.next == to {
+	if m.removed || m.owner.Load() != from || m.placement.Load().fetcher != from.fetcher || m.next == to {
 		m.call.Unlock()
 		return false
 	}
@@ -101,7 +101,7 @@ func (m *member) take(l *loop) bool {
 func (m *member) steal(fetchLoop *loop) bool {
 	m.call.Lock()
 	owner := m.owner.Load()
-	mine := owner == fetchLoop.pair.cold && m.placement.Load().pair == fetchLoop.pair
+	mine := owner == fetchLoop.fetcher.cold && m.placement.Load().fetcher == fetchLoop.fetcher
 	if mine {
 		m.owner.Store(fetchLoop)
 		m.next = nil
@@ -110,7 +110,7 @@ func (m *member) steal(fetchLoop *loop) bool {
 	switch {
 	case mine:
 		owner.left(m)
-	case owner != nil && owner.pair != fetchLoop.pair:
+	case owner != nil && owner.fetcher != fetchLoop.fetcher:
 		owner.woke(m)
 	case owner == nil:
 		fetchLoop.f.router.post(routerMessage{kind: routeWoken, m: m})
@@ -303,16 +303,16 @@ func (m *member) move(to *placement) bool {
 	old := m.placement.Load()
 	owner := m.owner.Load()
 	m.placement.Store(to)
-	offer := owner == nil || owner.pair != to.pair
+	offer := owner == nil || owner.fetcher != to.fetcher
 	if offer {
-		m.next = to.pair.hot
-	} else if m.next != nil && m.next.pair != to.pair {
+		m.next = to.fetcher.hot
+	} else if m.next != nil && m.next.fetcher != to.fetcher {
 		m.next = nil
 	}
 	m.call.Unlock()
 	switch {
 	case offer:
-		to.pair.hot.offered(m)
+		to.fetcher.hot.offered(m)
 	case *old != *to:
 		owner.woke(m)
 	}

@@ -28,7 +28,7 @@ type outOfRange struct {
 	broker     int32
 	at         route.Position
 	generation uint32
-	probe      probe
+	reread     reread
 }
 
 // checkOutOfRange handles OFFSET_OUT_OF_RANGE errors. It calls ListOffsets, and reports the error for each partition
@@ -84,7 +84,7 @@ func (f *Fetchers) findPurges(
 	starts := map[route.Partition]route.Offset{}
 	undecided := map[route.Partition]*kerr.Error{}
 	for _, r := range ranges {
-		if x, known := ends.of(r.m.p); known && !r.probe.active && r.at.Offset < x.Start && groups.IsRepartition(r.m.p.Topic) {
+		if x, known := ends.of(r.m.p); known && !r.reread.active && r.at.Offset < x.Start && groups.IsRepartition(r.m.p.Topic) {
 			starts[r.m.p] = x.Start
 			if failing := r.m.retryStatus.Load(); failing == nil || time.Since(failing.Since) < commitDelay {
 				undecided[r.m.p] = kerr.OffsetOutOfRange

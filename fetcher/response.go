@@ -64,10 +64,10 @@ func (l *loop) handleTopLevelError(ctx context.Context, code int16) {
 	case kerr.UnknownTopicID.Code, kerr.InconsistentTopicID.Code:
 		// A topic was recreated. Brokers before 3.3 fail the whole fetch in that case, so refresh the metadata to find
 		// the topic.
-		l.f.router.post(routerMessage{kind: routeBrokerLost, broker: l.pair.broker})
+		l.f.router.post(routerMessage{kind: routeBrokerLost, broker: l.fetcher.broker})
 	default:
 		l.f.deps.Log.Debug("source broker rejected a Fetch request; retrying",
-			"broker", l.pair.broker, "error", codeName(code))
+			"broker", l.fetcher.broker, "error", codeName(code))
 	}
 	_ = l.backoff.Wait(ctx) // fails only if ctx has ended
 }
@@ -78,7 +78,7 @@ func (l *loop) handlePartition(partSlot *slot, rp *kmsg.FetchResponseTopicPartit
 	case rp.ErrorCode != 0:
 		l.handlePartitionError(partSlot, rp.ErrorCode)
 		return
-	case rp.PreferredReadReplica >= 0 && rp.PreferredReadReplica != l.pair.broker && l.f.cfg.Rack != "":
+	case rp.PreferredReadReplica >= 0 && rp.PreferredReadReplica != l.fetcher.broker && l.f.cfg.Rack != "":
 		if partSlot.m.release(l) {
 			l.f.router.post(routerMessage{kind: routeReplica, m: partSlot.m, broker: rp.PreferredReadReplica})
 		}
@@ -111,7 +111,7 @@ func (l *loop) handlePartition(partSlot *slot, rp *kmsg.FetchResponseTopicPartit
 		return
 	}
 
-	from := max(partSlot.sent.at.Offset, partSlot.probe.position)
+	from := max(partSlot.sent.at.Offset, partSlot.reread.position)
 	end, err := l.filter(from, rp)
 	l.progress.batches += len(l.batches)
 	l.progress.add(end.Offset > from, end.Offset < partSlot.limit)
@@ -135,10 +135,10 @@ func (l *loop) warm(s *slot, now time.Time) {
 	s.lastData = now
 	l.markDirty(s)
 	if !l.hot {
-		s.m.offer(l, l.pair.hot)
+		s.m.offer(l, l.fetcher.hot)
 	} else if s.cooling {
 		s.cooling = false
-		s.m.cancelOffer(l, l.pair.cold)
+		s.m.cancelOffer(l, l.fetcher.cold)
 	}
 }
 
@@ -159,7 +159,7 @@ func (l *loop) handlePartitionError(partSlot *slot, code int16) {
 	l.f.metrics.errors.WithLabelValues(name).Inc()
 	err := l.f.deps.Client.Denied(cluster.TopicACL("Read", partSlot.m.p.Topic), kerr.ErrorForCode(code))
 	action, class := classify(code)
-	if action == actionCheckRange && partSlot.m.placement.Load().leader != l.pair.broker {
+	if action == actionCheckRange && partSlot.m.placement.Load().leader != l.fetcher.broker {
 		action = actionReroute // a follower may lag, so only the leader's response counts (KIP-392)
 	}
 	switch action {
@@ -171,10 +171,10 @@ func (l *loop) handlePartitionError(partSlot *slot, code int16) {
 		if partSlot.m.park(l) {
 			l.ranges = append(l.ranges, outOfRange{
 				m:          partSlot.m,
-				broker:     l.pair.broker,
+				broker:     l.fetcher.broker,
 				at:         partSlot.sent.at,
 				generation: partSlot.generation,
-				probe:      partSlot.probe,
+				reread:     partSlot.reread,
 			})
 		}
 		l.drop(partSlot)
@@ -189,7 +189,7 @@ func (l *loop) handlePartitionError(partSlot *slot, code int16) {
 // reroute returns the partition to the router for a new metadata lookup.
 func (l *loop) reroute(s *slot, name string) {
 	l.f.deps.Log.Debug("fetch failed; refreshing partition metadata",
-		"topic", s.p.Topic, "partition", s.p.Partition, "broker", l.pair.broker, "error", name)
+		"topic", s.p.Topic, "partition", s.p.Partition, "broker", l.fetcher.broker, "error", name)
 	s.m.recordFailure(name)
 	if s.m.release(l) {
 		l.f.router.post(routerMessage{kind: routeStale, m: s.m})
@@ -200,7 +200,7 @@ func (l *loop) reroute(s *slot, name string) {
 // diverged handles a diverging epoch in a Fetch response: the broker's log differs from the records already read.
 func (l *loop) diverged(s *slot, e *DivergedError, x route.LogOffsets) {
 	switch {
-	case s.m.placement.Load().leader != l.pair.broker:
+	case s.m.placement.Load().leader != l.fetcher.broker:
 		l.reroute(s, codeDiverged) // a follower may lag, so only the leader's response counts (KIP-392)
 	case e.End >= s.sent.at.Offset:
 		// No fetched record was lost. The broker just has no entry for the leader epoch. That happens when a replica

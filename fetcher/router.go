@@ -35,7 +35,7 @@ type routerMessage struct {
 
 // routing is the per-partition state that only the router accesses.
 type routing struct {
-	pair         *pair
+	fetcher      *fetcher
 	id           route.TopicID // expected topic ID, from Add or the first metadata; a change means the topic was recreated
 	waiting      bool          // a metadata lookup is scheduled for the time in the due field
 	due          time.Time
@@ -55,8 +55,8 @@ func (r *routing) reset() {
 	r.idChanged = false
 }
 
-// pairKey identifies a fetcher.
-type pairKey struct {
+// fetcherKey identifies a fetcher.
+type fetcherKey struct {
 	broker int32
 	index  int
 }
@@ -76,7 +76,7 @@ type router struct {
 	pending    map[string]struct{} // topics for the next metadata request
 	topics     map[string]wire.TopicMetadata
 	brokers    map[int32]wire.Broker
-	pairs      map[pairKey]*pair
+	fetchers   map[fetcherKey]*fetcher
 	nextLookup time.Time
 	nextTick   time.Time
 	backoff    *backoff.Backoff
@@ -84,15 +84,15 @@ type router struct {
 
 func newRouter(f *Fetchers) *router {
 	return &router{
-		f:       f,
-		signal:  make(chan struct{}, 1),
-		members: make(map[*member]struct{}),
-		byTopic: make(map[string]map[*member]struct{}),
-		waiting: make(map[*member]struct{}),
-		pending: make(map[string]struct{}),
-		topics:  make(map[string]wire.TopicMetadata),
-		pairs:   make(map[pairKey]*pair),
-		backoff: newBackoff(f.cfg.RetryMax),
+		f:        f,
+		signal:   make(chan struct{}, 1),
+		members:  make(map[*member]struct{}),
+		byTopic:  make(map[string]map[*member]struct{}),
+		waiting:  make(map[*member]struct{}),
+		pending:  make(map[string]struct{}),
+		topics:   make(map[string]wire.TopicMetadata),
+		fetchers: make(map[fetcherKey]*fetcher),
+		backoff:  newBackoff(f.cfg.RetryMax),
 	}
 }
 
@@ -190,9 +190,9 @@ func (r *router) drop(m *member) {
 		delete(r.byTopic, m.p.Topic)
 		delete(r.topics, m.p.Topic)
 	}
-	if m.routing.pair != nil {
-		m.routing.pair.members--
-		m.routing.pair = nil
+	if m.routing.fetcher != nil {
+		m.routing.fetcher.members--
+		m.routing.fetcher = nil
 	}
 	if len(r.members) == 0 {
 		r.f.health.up(nil) // without partitions, no Metadata request is sent that could clear the failure
@@ -234,7 +234,7 @@ func (r *router) delay(m *member) time.Duration {
 // read replica return to their leader immediately.
 func (r *router) brokerLost(ctx context.Context, broker int32, now time.Time) {
 	for m := range r.members {
-		if m.routing.pair == nil || m.routing.pair.broker != broker {
+		if m.routing.fetcher == nil || m.routing.fetcher.broker != broker {
 			continue
 		}
 		r.pending[m.p.Topic] = struct{}{}
@@ -277,10 +277,10 @@ func (r *router) tick(now time.Time) {
 	for topic := range r.byTopic {
 		r.pending[topic] = struct{}{}
 	}
-	for key, p := range r.pairs {
+	for key, p := range r.fetchers {
 		if p.members == 0 {
 			p.cancel()
-			delete(r.pairs, key)
+			delete(r.fetchers, key)
 		}
 	}
 }

@@ -19,9 +19,9 @@ type Config struct {
 	LaneBatches int
 	// CommitInterval is the time between two commits of changed checkpoints.
 	CommitInterval time.Duration
-	// HoldFor is how long a partition's batches stay in memory while its target is unavailable. After that they are
+	// KeepFor is how long a partition's batches stay in memory while its target is unavailable. After that they are
 	// freed, so that other partitions can use the memory.
-	HoldFor time.Duration
+	KeepFor time.Duration
 	// RetryInterval is the time between two automatic retries of a halted partition.
 	RetryInterval time.Duration
 	// FailingAfter is how long a lane may retry before its status has a condition.
@@ -42,7 +42,7 @@ func DefaultConfig() Config {
 		Streams:             4,
 		LaneBytes:           32 << 20,
 		CommitInterval:      5 * time.Second,
-		HoldFor:             2 * time.Second,
+		KeepFor:             2 * time.Second,
 		RetryInterval:       10 * time.Second,
 		FailingAfter:        7 * time.Second,
 		DataLossGracePeriod: takeover.StaleViewTimeout,

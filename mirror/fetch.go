@@ -269,7 +269,7 @@ func (l *Lane) SetListedEnd(id route.TopicID, end route.Offset) {
 	}
 	l.in.listed = end
 	l.pos.updateLag(now, l.in.reportedEnd())
-	if l.holds == 0 {
+	if l.stopReasons == 0 {
 		l.activateLocked()
 	}
 }

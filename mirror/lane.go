@@ -91,9 +91,9 @@ type Lane struct {
 	counts   *counts
 	limiters limiters // the rate limits that apply to the lane
 
-	phase   phase
-	drained chan struct{} // created when the lane leaves phaseRunning, and closed in phaseDrained
-	holds   hold
+	phase       phase
+	drained     chan struct{} // created when the lane leaves phaseRunning, and closed in phaseDrained
+	stopReasons stopReason
 	// queriedInDrain is true once the closed lane has received the result of a query.
 	queriedInDrain bool
 	// active is true while the lane is in its stream's set of lanes that need periodic work, such as commits.
@@ -116,13 +116,13 @@ const (
 	phaseDrained // no batch is in flight
 )
 
-// hold is the set of reasons for which a running lane must not fetch, send or query. The lane still processes the
+// stopReason is the set of reasons for which a running lane must not fetch, send or query. The lane still processes the
 // responses to its batches in flight. The reasons are independent, and the lane resumes when none is left.
-type hold uint8
+type stopReason uint8
 
 const (
-	holdPaused    hold = 1 << iota // an operator has paused the partition
-	holdSuspended                  // it is unknown whether this worker still owns the partition
+	stopPaused    stopReason = 1 << iota // an operator has paused the partition
+	stopSuspended                        // it is unknown whether this worker still owns the partition
 )
 
 // newLane creates a lane that starts at the given checkpoint. The checkpoint, with its producer ID and epoch, must be
@@ -165,7 +165,7 @@ func (l *Lane) Source() route.Partition { return l.plan.Source }
 func (l *Lane) closingLocked() bool { return l.phase != phaseRunning }
 
 // stoppedLocked reports whether the lane must not fetch, send or query, because it is closed, paused or suspended.
-func (l *Lane) stoppedLocked() bool { return l.phase != phaseRunning || l.holds != 0 }
+func (l *Lane) stoppedLocked() bool { return l.phase != phaseRunning || l.stopReasons != 0 }
 
 // resetLocked discards all queued batches and fetches again from the checkpoint. No batch may be in flight.
 //
@@ -196,7 +196,7 @@ func (l *Lane) close() <-chan struct{} {
 // unknown. If they succeed, the checkpoint covers that request. Otherwise the next owner must compare its records with the
 // source, where compaction may have removed them by then.
 func (l *Lane) retriesInDrainLocked() bool {
-	maySend := l.phase == phaseDraining && l.holds == 0 && !l.pos.bumpRequested()
+	maySend := l.phase == phaseDraining && l.stopReasons == 0 && !l.pos.bumpRequested()
 	return maySend && l.out.outcomeUnknown(l.pos.checkpoint.Sequence)
 }
 
@@ -281,14 +281,14 @@ var errHeld = errors.New("the partition was paused or suspended, and another wor
 
 // Suspend stops the lane's fetches, sends and queries until Resume. Responses to batches in flight are still processed.
 // It is idempotent.
-func (l *Lane) Suspend() { l.setHold(holdSuspended, true) }
+func (l *Lane) Suspend() { l.setStopReason(stopSuspended, true) }
 
 // Resume undoes Suspend.
-func (l *Lane) Resume() { l.setHold(holdSuspended, false) }
+func (l *Lane) Resume() { l.setStopReason(stopSuspended, false) }
 
 // Pause stops the lane's fetches, sends and queries at an operator's request, or resumes them if on is false. Responses
 // to batches in flight are still processed. It is idempotent.
-func (l *Lane) Pause(on bool) { l.setHold(holdPaused, on) }
+func (l *Lane) Pause(on bool) { l.setStopReason(stopPaused, on) }
 
 // SetShared sets whether the configuration declares other writers of the target topic. The lane does not report their
 // records.
@@ -298,24 +298,24 @@ func (l *Lane) SetShared(shared bool) {
 	l.check.shared = shared
 }
 
-// setHold adds or removes a hold.
+// setStopReason adds or removes a stop reason.
 //
-// When the last hold is removed, the lane runs a takeover before it sends. Another worker may have produced in the
+// When the last stop reason is removed, the lane runs a takeover before it sends. Another worker may have produced in the
 // meantime, and the target may have expired the producer ID. The broker would then accept a batch with an outdated
 // sequence (KIP-360), and store its records twice.
-func (l *Lane) setHold(h hold, on bool) {
+func (l *Lane) setStopReason(h stopReason, on bool) {
 	l.lock()
 	defer l.mu.Unlock()
-	if on == (l.holds&h != 0) {
+	if on == (l.stopReasons&h != 0) {
 		return
 	}
 
-	l.holds ^= h
-	l.checkDrainedLocked() // a hold ends the retries of a drain
-	if on && h == holdPaused {
+	l.stopReasons ^= h
+	l.checkDrainedLocked() // a stop reason ends the retries of a drain
+	if on && h == stopPaused {
 		l.freeIfPausedLocked()
 	}
-	if l.holds != 0 {
+	if l.stopReasons != 0 {
 		return
 	}
 
@@ -338,7 +338,7 @@ func (l *Lane) setHold(h hold, on bool) {
 // lane fetches them again when it resumes. The batches before a deleted range stay, because the source has deleted
 // their records.
 func (l *Lane) freeIfPausedLocked() {
-	if l.holds&holdPaused != 0 && l.mem.held > 0 && !l.out.busy() && l.in.deletedTo == 0 {
+	if l.stopReasons&stopPaused != 0 && l.mem.held > 0 && !l.out.busy() && l.in.deletedTo == 0 {
 		l.merging.setBacklog(false)
 		l.resetLocked()
 	}
@@ -438,7 +438,7 @@ func (l *Lane) idleLocked() bool {
 	switch {
 	case l.closingLocked(), l.pos.dirty, l.pos.reload, l.pos.bumpRequested(), l.merging.backlog, l.check.unresolved() != nil:
 		return false
-	case l.holds == 0 && (l.in.withheld || l.in.listedEndUnconfirmed()), l.recopyExhaustedLocked():
+	case l.stopReasons == 0 && (l.in.withheld || l.in.listedEndUnconfirmed()), l.recopyExhaustedLocked():
 		// The source's end offset must be listed.
 		return false
 	case l.in.heldBack(): // the transaction may stall

@@ -72,7 +72,7 @@ func newSendSide(mem *laneMemory, stream *Stream, plan *Plan, at *offsets.Checkp
 		IDExpiration:        plan.IDExpiration,
 		RecheckAfter:        plan.RecheckAfter,
 		FetchResumed:        plan.FetchResumed,
-		HoldFor:             stream.cfg.HoldFor,
+		KeepFor:             stream.cfg.KeepFor,
 		RetryInterval:       stream.cfg.RetryInterval,
 		DataLossGracePeriod: stream.cfg.DataLossGracePeriod,
 		LateWriteWindow:     stream.cfg.LateWriteWindow,

@@ -42,7 +42,7 @@ func (l *Lane) Status() status.Partition {
 	}
 	l.noteProgressLocked()
 	l.addStopsLocked(&report)
-	if len(report.Conditions) == 0 && l.holds == 0 { // the reason for a hold is known only to the caller of Pause or Suspend
+	if len(report.Conditions) == 0 && l.stopReasons == 0 { // only the caller of Pause or Suspend knows why the lane is stopped
 		l.addProgressLocked(&report, now)
 	}
 	if report.Copying && report.LagRecords > 0 {

@@ -21,7 +21,7 @@ import (
 
 // failback mirrors promoted topics from the target to the old source, which becomes the standby. The applications stay
 // on the target. A topic continues at its cutover offsets, so that no mirrored record is copied back. If the source would
-// then differ from the target, the topic is rebuilt instead (docs/adr/048-one-repair.md).
+// then differ from the target, the topic is rebuilt instead (docs/adr/043-irreversible-changes.md).
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe.
 func (s *steps) failback() *procedure {

@@ -48,7 +48,7 @@ func collidingIDs(source, target *snapshot, compared []Subject) int {
 			delete(ids, v.ID)
 		}
 	}
-	maps.DeleteFunc(ids, func(id int, _ slot) bool {
+	maps.DeleteFunc(ids, func(id int, _ versionKey) bool {
 		other := target.withID(id)
 		return other == nil || other.normalText() == source.withID(id).normalText()
 	})

@@ -198,7 +198,9 @@ func pathOf(resource, subject string) string {
 
 func versionsPath(subject string) string { return pathOf("/subjects", subject) + "/versions" }
 
-func versionPath(at slot) string { return versionsPath(at.subject) + "/" + strconv.Itoa(at.number) }
+func versionPath(at versionKey) string {
+	return versionsPath(at.subject) + "/" + strconv.Itoa(at.number)
+}
 
 // withDeleted returns the query that includes the soft-deleted versions, or omits them.
 func withDeleted(deleted bool) url.Values {
@@ -209,7 +211,7 @@ func withDeleted(deleted bool) url.Values {
 }
 
 // version returns one version, or nil if the registry does not have it.
-func (c *client) version(ctx context.Context, at slot, deleted bool) (*version, error) {
+func (c *client) version(ctx context.Context, at versionKey, deleted bool) (*version, error) {
 	var found version
 	err := c.get(ctx, versionPath(at), withDeleted(deleted), &found)
 	if notFound(err) {
@@ -238,7 +240,7 @@ func (c *client) hasID(ctx context.Context, id int) (bool, error) {
 
 // register imports a schema, and returns the ID that the registry reports. A registry may ignore the ID and the version
 // number, and Confluent Schema Registry replaces a version that exists.
-func (c *client) register(ctx context.Context, at slot, id int, content schema) (int, error) {
+func (c *client) register(ctx context.Context, at versionKey, id int, content schema) (int, error) {
 	request := struct {
 		schema
 
@@ -263,7 +265,7 @@ func (c *client) lookup(ctx context.Context, subject string, content schema) (*v
 	return &found, err
 }
 
-func (c *client) softDelete(ctx context.Context, at slot) error {
+func (c *client) softDelete(ctx context.Context, at versionKey) error {
 	return c.do(ctx, http.MethodDelete, versionPath(at), nil, nil)
 }
 

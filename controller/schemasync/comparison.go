@@ -20,8 +20,8 @@ type comparison struct {
 type assessment struct {
 	state  State
 	reason string
-	copied *version // the version on the target, if the target has the ID for the subject
-	free   slot     // where to import the version, if the state is Pending
+	copied *version   // the version on the target, if the target has the ID for the subject
+	free   versionKey // where to import the version, if the state is Pending
 }
 
 // swapped reports whether each URL probably leads to the registry of the other cluster. A promote would then find nothing to
@@ -87,7 +87,7 @@ func (c *comparison) judge(ctx context.Context, original *version) (assessment, 
 		return assessment{state: Conflict, reason: conflict}, err
 	}
 
-	own := slot{c.selected.targets[original.Subject], original.Number}
+	own := versionKey{c.selected.targets[original.Subject], original.Number}
 	if occupant := c.target.versions[own]; occupant != nil && occupant.ID == original.ID {
 		return judgeCopy(original, occupant), nil
 	}
@@ -109,10 +109,10 @@ func (c *comparison) idConflict(ctx context.Context, original *version) (string,
 		return "", err
 	}
 	return fmt.Sprintf("version %d has ID %d, but the target uses that ID for another schema, in %s",
-		original.Number, original.ID, holder.slot()), nil
+		original.Number, original.ID, holder.key()), nil
 }
 
-func pending(original *version, free slot) assessment {
+func pending(original *version, free versionKey) assessment {
 	return assessment{state: Pending, reason: fmt.Sprintf("version %d (ID %d) is not copied yet", original.Number, original.ID), free: free}
 }
 
@@ -132,8 +132,8 @@ func (c *comparison) sameSchema(ctx context.Context, original, copied *version) 
 }
 
 func (c *comparison) sameReferent(onSource, onTarget reference) bool {
-	original := c.source.versions[onSource.slot()]
-	copied := c.target.versions[onTarget.slot()]
+	original := c.source.versions[onSource.key()]
+	copied := c.target.versions[onTarget.key()]
 	if original == nil || copied == nil { // it is in another context, or it was deleted permanently
 		return onSource == onTarget
 	}
@@ -165,14 +165,14 @@ func judgeCopy(original, copied *version) assessment {
 // findPlace looks for a version that is not in its own place on the target. Another schema has that place after a failover
 // has lost a version, after a hard delete, or if another team has a subject with the same name. The ID matters more than the
 // version number, because the records have only the ID.
-func (c *comparison) findPlace(original *version, own slot) assessment {
+func (c *comparison) findPlace(original *version, own versionKey) assessment {
 	if copied := c.relocatedCopy(original, own.subject); copied != nil {
-		reason := fmt.Sprintf("version %d (ID %d) is %s on the target", original.Number, original.ID, copied.slot())
+		reason := fmt.Sprintf("version %d (ID %d) is %s on the target", original.Number, original.ID, copied.key())
 		return assessment{state: Relocated, reason: reason, copied: copied}
 	}
 
 	side := sideSubject(own.subject, original.ID)
-	aside := pending(original, slot{side, c.target.nextNumber(side)})
+	aside := pending(original, versionKey{side, c.target.nextNumber(side)})
 	switch {
 	case c.belongsToOthers(original.Subject) && !c.needsOwnSubject(own.subject): // its latest version must stay
 		return aside
@@ -183,7 +183,7 @@ func (c *comparison) findPlace(original *version, own slot) assessment {
 	case c.hasLaterCopy(original, own.subject): // the import would make an old schema the latest one
 		return aside
 	}
-	return pending(original, slot{own.subject, c.target.nextNumber(own.subject)})
+	return pending(original, versionKey{own.subject, c.target.nextNumber(own.subject)})
 }
 
 // needsOwnSubject reports whether a subject of the target is in a context of Confluent Schema Registry. That registry then resolves
@@ -203,7 +203,7 @@ func (c *comparison) relocatedCopy(original *version, subject string) *version {
 	if copied == nil || copied.deleted() && !original.deleted() {
 		return nil
 	}
-	if other := c.source.versions[slot{original.Subject, copied.Number}]; other != nil && other.ID == original.ID {
+	if other := c.source.versions[versionKey{original.Subject, copied.Number}]; other != nil && other.ID == original.ID {
 		return nil
 	}
 	return copied
@@ -219,7 +219,7 @@ func (c *comparison) hasLostTwin(original *version, subject string) bool {
 			return false
 		}
 		// The source may have both too, for example with different metadata.
-		onSource := c.source.versions[slot{original.Subject, other.Number}]
+		onSource := c.source.versions[versionKey{original.Subject, other.Number}]
 		isCopy := onSource != nil && onSource.ID == other.ID
 		return !isCopy && other.normalText() == text
 	})
@@ -235,9 +235,9 @@ func (c *comparison) hasLaterCopy(original *version, subject string) bool {
 // inImportOrder returns the selected versions in stages. The versions that one references, and the lower versions of its
 // subject, are in earlier stages.
 func (c *comparison) inImportOrder() (stages [][]*version) {
-	following := map[slot]int{} // the number of the stage after that of each version
-	var place func(at slot) int
-	place = func(at slot) int {
+	following := map[versionKey]int{} // the number of the stage after that of each version
+	var place func(at versionKey) int
+	place = func(at versionKey) int {
 		v := c.source.versions[at]
 		if next, placed := following[at]; placed || v == nil {
 			return next
@@ -247,10 +247,10 @@ func (c *comparison) inImportOrder() (stages [][]*version) {
 		stage := 0
 		numbers := c.source.numbers[v.Subject]
 		if i, _ := slices.BinarySearch(numbers, v.Number); i > 0 {
-			stage = place(slot{v.Subject, numbers[i-1]})
+			stage = place(versionKey{v.Subject, numbers[i-1]})
 		}
 		for _, used := range v.References {
-			stage = max(stage, place(used.slot()))
+			stage = max(stage, place(used.key()))
 		}
 
 		if stage == len(stages) {
@@ -263,7 +263,7 @@ func (c *comparison) inImportOrder() (stages [][]*version) {
 
 	for _, subject := range c.selected.subjects() {
 		for _, v := range c.source.of(subject) {
-			place(v.slot())
+			place(v.key())
 		}
 	}
 	return stages

@@ -13,13 +13,13 @@ import (
 // The keys of the writes in failures.
 type (
 	importKey struct {
-		original slot
+		original versionKey
 		id       int
 	}
-	deleteKey slot // on the target
+	deleteKey versionKey // on the target
 )
 
-func importOf(original *version) importKey { return importKey{original.slot(), original.ID} }
+func importOf(original *version) importKey { return importKey{original.key(), original.ID} }
 
 // importer copies versions to a target whose next ID is above theirs. It adds what it reads back to the target's snapshot.
 type importer struct {
@@ -33,7 +33,7 @@ type importer struct {
 	mayWrite func() bool
 
 	imported int
-	created  map[slot]bool // the places of the imported versions
+	created  map[versionKey]bool // the places of the imported versions
 	// storedModes is true if the stored state lists the modes of a batch.
 	storedModes bool
 }
@@ -41,7 +41,7 @@ type importer struct {
 // run imports the missing versions, and then soft-deletes those that are soft-deleted on the source. Old records still use
 // their IDs, and most registries reject a reference to a deleted version.
 func (i *importer) run(ctx context.Context) error {
-	i.created = map[slot]bool{}
+	i.created = map[versionKey]bool{}
 	stages := i.inImportOrder()
 	for _, stage := range stages {
 		if err := i.importStage(ctx, stage); err != nil {
@@ -69,7 +69,7 @@ func (i *importer) run(ctx context.Context) error {
 // transfer is the import of one version.
 type transfer struct {
 	original *version
-	at       slot
+	at       versionKey
 	content  schema
 	mode     string // the subject's own mode before the import
 
@@ -213,7 +213,7 @@ func (c *comparison) contentOf(ctx context.Context, original *version) (content 
 	content = original.schema.forImport()
 	content.References = nil
 	for _, used := range original.References {
-		referent := c.source.versions[used.slot()]
+		referent := c.source.versions[used.key()]
 		if referent == nil {
 			return content, &used, nil
 		}
@@ -284,13 +284,13 @@ func (i *importer) deleteIfDeleted(ctx context.Context, original *version) error
 	if err != nil || found.copied == nil || found.copied.deleted() {
 		return err
 	}
-	key := deleteKey(found.copied.slot())
-	mayDelete := i.owns(original.Subject) || i.created[found.copied.slot()]
+	key := deleteKey(found.copied.key())
+	mayDelete := i.owns(original.Subject) || i.created[found.copied.key()]
 	if !mayDelete || !i.failures.due(key) {
 		return nil
 	}
 
-	err = i.client.softDelete(ctx, found.copied.slot())
+	err = i.client.softDelete(ctx, found.copied.key())
 	if err == nil {
 		deleted := *found.copied
 		deleted.Deleted = new(true)

@@ -24,7 +24,7 @@ type lister struct {
 
 	mu sync.Mutex // guards known
 	// known has the versions that were read singly. It outlasts a failed read, so that a large registry is read in the end.
-	known map[slot]readVersion
+	known map[versionKey]readVersion
 }
 
 // readVersion is a version, with the entry that the list had for it when it was read.
@@ -34,14 +34,14 @@ type readVersion struct {
 }
 
 func newLister(c *client, maxBytes int64) *lister {
-	return &lister{client: c, maxBytes: maxBytes, known: map[slot]readVersion{}}
+	return &lister{client: c, maxBytes: maxBytes, known: map[versionKey]readVersion{}}
 }
 
 func (l *lister) newReadSize() *readSize { return &readSize{client: l.client, limit: l.maxBytes} }
 
 // index has what the lists say about each version. If the registry cannot list its schemas, an entry has only its place.
 // Deleted is also true for a version that was registered between two requests.
-type index map[slot]*version
+type index map[versionKey]*version
 
 // read returns the content of the registry.
 func (l *lister) read(ctx context.Context) (*snapshot, error) { return l.readWith(ctx, l.readSingly) }
@@ -49,11 +49,11 @@ func (l *lister) read(ctx context.Context) (*snapshot, error) { return l.readWit
 // readIDs is like read, but the versions may have only their places and IDs. It needs only a few requests, so that a failover
 // does not wait for a large registry.
 func (l *lister) readIDs(ctx context.Context) (*snapshot, error) {
-	return l.readWith(ctx, func(_ context.Context, listed index) (map[slot]*version, error) { return listed, nil })
+	return l.readWith(ctx, func(_ context.Context, listed index) (map[versionKey]*version, error) { return listed, nil })
 }
 
 // resolver turns an index with IDs into versions.
-type resolver func(context.Context, index) (map[slot]*version, error)
+type resolver func(context.Context, index) (map[versionKey]*version, error)
 
 func (l *lister) readWith(ctx context.Context, resolve resolver) (*snapshot, error) {
 	mode, err := l.client.mode(ctx)
@@ -72,7 +72,7 @@ func (l *lister) readWith(ctx context.Context, resolve resolver) (*snapshot, err
 	return read, nil
 }
 
-func (l *lister) readVersions(ctx context.Context, resolve resolver) (map[slot]*version, error) {
+func (l *lister) readVersions(ctx context.Context, resolve resolver) (map[versionKey]*version, error) {
 	all, err := l.list(ctx, true)
 	if unsupported(err) {
 		return l.readBySubject(ctx)
@@ -94,7 +94,7 @@ func (l *lister) readVersions(ctx context.Context, resolve resolver) (map[slot]*
 	return resolve(ctx, listed)
 }
 
-func flagsDeletions(listed map[slot]*version) bool {
+func flagsDeletions(listed map[versionKey]*version) bool {
 	for _, v := range listed {
 		if v.Deleted == nil {
 			return false
@@ -108,8 +108,8 @@ func flagsDeletions(listed map[slot]*version) bool {
 // A short page does not end the list, because Confluent Schema Registry silently limits a page. The requests have no
 // limit of their own, because the order of AxonOps changes between two requests, so that its pages would omit versions.
 // Karapace ignores the offset, and repeats its only page.
-func (l *lister) list(ctx context.Context, deleted bool) (map[slot]*version, error) {
-	all := map[slot]*version{}
+func (l *lister) list(ctx context.Context, deleted bool) (map[versionKey]*version, error) {
+	all := map[versionKey]*version{}
 	size := l.newReadSize()
 	query := withDeleted(deleted)
 	for offset := 0; ; {
@@ -122,13 +122,13 @@ func (l *lister) list(ctx context.Context, deleted bool) (map[slot]*version, err
 		for i := range page {
 			listed := &page[i]
 			l.client.localize(listed)
-			if all[listed.slot()] != nil {
+			if all[listed.key()] != nil {
 				continue
 			}
 			if err := size.keep(listed); err != nil {
 				return nil, err
 			}
-			all[listed.slot()] = listed
+			all[listed.key()] = listed
 		}
 		if len(all) == before {
 			return all, nil
@@ -140,7 +140,7 @@ func (l *lister) list(ctx context.Context, deleted bool) (map[slot]*version, err
 
 // readBySubject reads a registry that cannot list its schemas. Nothing shows that a version is unchanged, so it reads all
 // of them.
-func (l *lister) readBySubject(ctx context.Context) (map[slot]*version, error) {
+func (l *lister) readBySubject(ctx context.Context) (map[versionKey]*version, error) {
 	var subjects []string
 	if err := l.client.get(ctx, "/subjects", withDeleted(true), &subjects); err != nil {
 		return nil, err
@@ -166,16 +166,16 @@ func (l *lister) readBySubject(ctx context.Context) (map[slot]*version, error) {
 	listed := index{}
 	for i, subject := range subjects {
 		for _, number := range numbers[i] {
-			listed[slot{subject, number}] = &version{Subject: subject, Number: number}
+			listed[versionKey{subject, number}] = &version{Subject: subject, Number: number}
 		}
 	}
 	return l.readSingly(ctx, listed)
 }
 
 // readSingly returns the versions of an index. It reads those that are new, or whose entries have changed.
-func (l *lister) readSingly(ctx context.Context, listed index) (map[slot]*version, error) {
-	maps.DeleteFunc(l.known, func(at slot, last readVersion) bool { return !last.matches(listed[at]) })
-	unknown := slices.DeleteFunc(slices.Collect(maps.Keys(listed)), func(at slot) bool { return l.known[at].version != nil })
+func (l *lister) readSingly(ctx context.Context, listed index) (map[versionKey]*version, error) {
+	maps.DeleteFunc(l.known, func(at versionKey, last readVersion) bool { return !last.matches(listed[at]) })
+	unknown := slices.DeleteFunc(slices.Collect(maps.Keys(listed)), func(at versionKey) bool { return l.known[at].version != nil })
 
 	size := l.newReadSize()
 	err := inParallel(ctx, len(unknown), func(ctx context.Context, i int) error {
@@ -189,11 +189,11 @@ func (l *lister) readSingly(ctx context.Context, listed index) (map[slot]*versio
 		if err = size.keep(v); err != nil {
 			return err
 		}
-		l.known[entry.slot()] = readVersion{v, entry}
+		l.known[entry.key()] = readVersion{v, entry}
 		return nil
 	})
 
-	versions := make(map[slot]*version, len(l.known))
+	versions := make(map[versionKey]*version, len(l.known))
 	for at, last := range l.known {
 		versions[at] = last.version
 	}
@@ -208,7 +208,7 @@ func (r readVersion) matches(entry *version) bool {
 // completeVersion reads the version for an entry of a list, and sets Deleted.
 func (c *client) completeVersion(ctx context.Context, entry *version) (*version, error) {
 	for _, deleted := range []bool{false, true} {
-		v, err := c.version(ctx, entry.slot(), deleted)
+		v, err := c.version(ctx, entry.key(), deleted)
 		if err != nil {
 			return nil, err
 		}
@@ -222,7 +222,7 @@ func (c *client) completeVersion(ctx context.Context, entry *version) (*version,
 	if entry.ID != 0 {
 		return entry, nil
 	}
-	return nil, &requestError{client: c, request: "GET " + versionPath(entry.slot()), err: errors.New("the listed version was not found")}
+	return nil, &requestError{client: c, request: "GET " + versionPath(entry.key()), err: errors.New("the listed version was not found")}
 }
 
 // inParallel calls do for 0 to n-1, and stops at the first error.

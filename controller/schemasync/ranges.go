@@ -95,7 +95,7 @@ func (r *reserver) reserve(ctx context.Context, target *client, content *snapsho
 	defer r.lock.Unlock()
 
 	// Confluent Schema Registry would replace a placeholder that another route has imported since the content was read.
-	at := slot{reservationSubject, content.nextNumber(reservationSubject)}
+	at := versionKey{reservationSubject, content.nextNumber(reservationSubject)}
 	for ; ; at.number++ {
 		occupant, err := target.version(ctx, at, true)
 		if err != nil {
@@ -124,7 +124,7 @@ func (r *reserver) reserve(ctx context.Context, target *client, content *snapsho
 	return nil
 }
 
-func importPlaceholder(ctx context.Context, target *client, at slot, id int) (*version, error) {
+func importPlaceholder(ctx context.Context, target *client, at versionKey, id int) (*version, error) {
 	// The subject stays in that mode, because no client registers in it.
 	if err := target.setMode(ctx, reservationSubject, modeImport); err != nil {
 		return nil, err

@@ -27,15 +27,15 @@ type reference struct {
 	Version int    `json:"version"`
 }
 
-func (r reference) slot() slot { return slot{r.Subject, r.Version} }
+func (r reference) key() versionKey { return versionKey{r.Subject, r.Version} }
 
-// slot is the place of a version in a registry.
-type slot struct {
+// versionKey is the place of a version in a registry.
+type versionKey struct {
 	subject string
 	number  int
 }
 
-func (s slot) String() string { return fmt.Sprintf("version %d of %s", s.number, s.subject) }
+func (s versionKey) String() string { return fmt.Sprintf("version %d of %s", s.number, s.subject) }
 
 // version is one version of a subject, in the form of the REST API. It does not change once it is in a snapshot.
 type version struct {
@@ -53,7 +53,7 @@ type version struct {
 	sharedText unique.Handle[string] // other versions can share Text only while a handle exists
 }
 
-func (v *version) slot() slot { return slot{v.Subject, v.Number} }
+func (v *version) key() versionKey { return versionKey{v.Subject, v.Number} }
 
 func (v *version) deleted() bool { return v.Deleted != nil && *v.Deleted }
 

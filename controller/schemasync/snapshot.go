@@ -8,16 +8,16 @@ import (
 // snapshot is the content of one context of a registry, including the soft-deleted versions.
 type snapshot struct {
 	mode     string
-	versions map[slot]*version
-	numbers  map[string][]int // the sorted version numbers of each subject
-	byID     map[int]slot     // one of the versions with each ID
+	versions map[versionKey]*version
+	numbers  map[string][]int   // the sorted version numbers of each subject
+	byID     map[int]versionKey // one of the versions with each ID
 	// highestID is the highest ID in the snapshot. A registry assigns only higher ones.
 	highestID int
 	bytes     int64 // the estimated memory
 }
 
 func newSnapshot(mode string) *snapshot {
-	return &snapshot{mode: mode, versions: map[slot]*version{}, numbers: map[string][]int{}, byID: map[int]slot{}}
+	return &snapshot{mode: mode, versions: map[versionKey]*version{}, numbers: map[string][]int{}, byID: map[int]versionKey{}}
 }
 
 // put adds or replaces a version.
@@ -29,9 +29,9 @@ func (s *snapshot) put(v *version) {
 		s.numbers[v.Subject] = slices.Insert(s.numbers[v.Subject], at, v.Number)
 		s.bytes += v.bytes()
 	}
-	s.versions[v.slot()] = v
+	s.versions[v.key()] = v
 	if other, known := s.byID[v.ID]; !known || v.Subject < other.subject { // so that a message always names the same one
-		s.byID[v.ID] = v.slot()
+		s.byID[v.ID] = v.key()
 	}
 	s.highestID = max(s.highestID, v.ID)
 }
@@ -43,14 +43,14 @@ func (s *snapshot) subjects() []string { return slices.Sorted(maps.Keys(s.number
 func (s *snapshot) of(subject string) []*version {
 	all := make([]*version, len(s.numbers[subject]))
 	for i, number := range s.numbers[subject] {
-		all[i] = s.versions[slot{subject, number}]
+		all[i] = s.versions[versionKey{subject, number}]
 	}
 	return all
 }
 
 // latest returns the highest version of a subject, or nil.
 func (s *snapshot) latest(subject string) *version {
-	return s.versions[slot{subject, s.nextNumber(subject) - 1}]
+	return s.versions[versionKey{subject, s.nextNumber(subject) - 1}]
 }
 
 // withID returns one of the versions that have an ID, or nil.
@@ -65,7 +65,7 @@ func (s *snapshot) withID(id int) *version {
 // find returns the highest version of a subject that has an ID, or nil.
 func (s *snapshot) find(subject string, id int) *version {
 	for _, number := range slices.Backward(s.numbers[subject]) {
-		if v := s.versions[slot{subject, number}]; v.ID == id {
+		if v := s.versions[versionKey{subject, number}]; v.ID == id {
 			return v
 		}
 	}

@@ -19,7 +19,7 @@ type summary struct {
 	prefix   string        // qualifies the subjects
 	obstacle string        // see round.obstacle
 
-	visiting   map[slot]bool // the versions whose references withReferences is following
+	visiting   map[versionKey]bool // the versions whose references withReferences is following
 	reported   map[topicState]bool
 	subjects   []Subject
 	conditions []status.Condition
@@ -60,7 +60,7 @@ func (r reasons) add(state State, reason string) {
 }
 
 func (s *summary) build(ctx context.Context) error {
-	s.visiting = map[slot]bool{}
+	s.visiting = map[versionKey]bool{}
 	s.reported = map[topicState]bool{}
 	s.subjects = []Subject{}
 	s.addRegistry()
@@ -91,7 +91,7 @@ func (s *summary) addRegistry() {
 func (s *summary) addSelected(ctx context.Context, name string) error {
 	subject := Subject{Name: name, TargetName: s.selected.targets[name], Topic: s.selected.topics[name]}
 	found := reasons{}
-	copies := map[slot]bool{}
+	copies := map[versionKey]bool{}
 	for _, original := range s.source.of(name) {
 		result, err := s.stateOf(ctx, original)
 		if err != nil {
@@ -101,11 +101,11 @@ func (s *summary) addSelected(ctx context.Context, name string) error {
 		subject.Versions++
 		if result.copied != nil {
 			subject.Copied++
-			copies[result.copied.slot()] = true
+			copies[result.copied.key()] = true
 		}
 	}
 	for _, v := range s.target.of(subject.TargetName) {
-		if !copies[v.slot()] {
+		if !copies[v.key()] {
 			subject.OnlyOnTarget++
 		}
 	}
@@ -155,7 +155,7 @@ func (s *summary) stateOf(ctx context.Context, original *version) (assessment, e
 	switch {
 	case result.copied != nil:
 		s.failures.forget(importOf(original))
-		if last, failed = s.failures.get(deleteKey(result.copied.slot())); failed && result.state == Differs {
+		if last, failed = s.failures.get(deleteKey(result.copied.key())); failed && result.state == Differs {
 			result.reason += " (" + last.reason + ")"
 		}
 		return result, nil
@@ -182,15 +182,15 @@ func (s *summary) withReferences(ctx context.Context, original *version, own ass
 		return own, err
 	}
 
-	s.visiting[original.slot()] = true // imports can replace versions, and can thereby create a cycle
-	defer delete(s.visiting, original.slot())
-	if referent := s.source.versions[missing.slot()]; referent != nil && !s.visiting[referent.slot()] {
+	s.visiting[original.key()] = true // imports can replace versions, and can thereby create a cycle
+	defer delete(s.visiting, original.key())
+	if referent := s.source.versions[missing.key()]; referent != nil && !s.visiting[referent.key()] {
 		result, err := s.stateOf(ctx, referent)
 		if err != nil || result.state == Pending {
 			return own, err
 		}
 	}
-	return blocked(original, "it references "+missing.slot().String()+", which cannot be copied"), nil
+	return blocked(original, "it references "+missing.key().String()+", which cannot be copied"), nil
 }
 
 // add adds a selected subject with its worst state, and its conditions.

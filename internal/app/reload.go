@@ -88,10 +88,10 @@ func newReloadedGauge(reg prometheus.Registerer, label route.Route) prometheus.G
 func (sv *supervisor) emit(e events.Event) {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
-	if len(sv.slots) == 0 {
+	if len(sv.supervised) == 0 {
 		sv.process.log.Info(e.Message, "reason", e.Reason)
 	}
-	for _, s := range sv.slots {
+	for _, s := range sv.supervised {
 		if s.route != nil {
 			s.route.events.Emit(e)
 		}
@@ -127,7 +127,7 @@ func (sv *supervisor) reload(next *config.File) error {
 		}
 		mapping, err := process.readMapping(f)
 		// A route that is not running starts with the new file.
-		if s := sv.slots[spec.ID()]; err == nil && s != nil && s.route != nil && !s.retired {
+		if s := sv.supervised[spec.ID()]; err == nil && s != nil && s.route != nil && !s.retired {
 			err = s.route.checkReload(f, mapping)
 			changes = append(changes, func() { s.route.reconfigure(f, mapping) })
 		}
@@ -148,8 +148,8 @@ func (sv *supervisor) reload(next *config.File) error {
 
 // checkStartsLocked returns an error if the stored state of a running direction contradicts a file.
 func (sv *supervisor) checkStartsLocked(next *config.File) error {
-	for _, id := range slices.SortedFunc(maps.Keys(sv.slots), route.ID.Compare) {
-		s := sv.slots[id]
+	for _, id := range slices.SortedFunc(maps.Keys(sv.supervised), route.ID.Compare) {
+		s := sv.supervised[id]
 		if s.route == nil || s.retired || s.entry.Origin == route.OriginFile && !next.Defines(id) {
 			continue
 		}
@@ -188,7 +188,7 @@ func (sv *supervisor) reloadHooks() []config.Hook[config.File] {
 // reauthorizeLocked restarts the run-time routes whose permissions differ in a reloaded file. A route that is no longer
 // allowed then fails to start.
 func (sv *supervisor) reauthorizeLocked(next *config.File) {
-	for _, s := range sv.slots {
+	for _, s := range sv.supervised {
 		if s.entry.Origin == route.OriginAPI && !sv.defs.file.Authority().SameFor(&s.entry.Spec, next.Authority()) {
 			s.retired = true
 		}

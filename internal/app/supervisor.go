@@ -29,16 +29,16 @@ type supervisor struct {
 	running     sync.WaitGroup
 	applyLocked func(*config.File) // applies a reloaded configuration to the process
 
-	mu       sync.Mutex
-	defs     definitions
-	slots    map[route.ID]*slot
-	started  bool  // until then, routes are built but do not run
-	stopping bool  // no route starts any more
-	fatal    error // ends the process
+	mu         sync.Mutex
+	defs       definitions
+	supervised map[route.ID]*supervisedRoute
+	started    bool  // until then, routes are built but do not run
+	stopping   bool  // no route starts any more
+	fatal      error // ends the process
 }
 
-// slot is a route that has been built, is running, or has failed. supervisor.mu guards its fields.
-type slot struct {
+// supervisedRoute is a route that has been built, is running, or has failed. supervisor.mu guards its fields.
+type supervisedRoute struct {
 	entry   route.Entry
 	route   *Route // nil if the route has failed
 	err     error
@@ -51,12 +51,12 @@ type slot struct {
 
 func newSupervisor(p *Process, catalogs []*catalog, listed *directory) *supervisor {
 	sv := &supervisor{
-		process:   p,
-		directory: listed,
-		defs:      definitions{file: p.initial, catalogs: catalogs},
-		slots:     map[route.ID]*slot{},
-		wake:      make(chan struct{}, 1),
-		release:   make(chan struct{}),
+		process:    p,
+		directory:  listed,
+		defs:       definitions{file: p.initial, catalogs: catalogs},
+		supervised: map[route.ID]*supervisedRoute{},
+		wake:       make(chan struct{}, 1),
+		release:    make(chan struct{}),
 	}
 	sv.applyLocked = config.Hooks(config.InProcess, sv.reloadHooks()...)
 	sv.defs.merge()
@@ -76,7 +76,7 @@ func (sv *supervisor) inspect(read func(*definitions)) {
 func (sv *supervisor) catalogRead(ctx context.Context, cat *catalog, stored coordination.StoredRoutes, err error) {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
-	for _, s := range sv.slots {
+	for _, s := range sv.supervised {
 		if err == nil && errors.Is(s.err, errReplaced) && sv.defs.holds(cat, &s.entry.Spec) {
 			s.retryAt = time.Time{}
 		}
@@ -116,9 +116,9 @@ func (sv *supervisor) open(ctx context.Context) error {
 		return err
 	}
 	sv.reconcileLocked(ctx)
-	errs := make([]error, 0, len(sv.slots))
-	for _, id := range slices.SortedFunc(maps.Keys(sv.slots), route.ID.Compare) {
-		errs = append(errs, withName(id, sv.slots[id].err))
+	errs := make([]error, 0, len(sv.supervised))
+	for _, id := range slices.SortedFunc(maps.Keys(sv.supervised), route.ID.Compare) {
+		errs = append(errs, withName(id, sv.supervised[id].err))
 	}
 	return errors.Join(errs...)
 }
@@ -154,8 +154,8 @@ func (sv *supervisor) reconcile(ctx context.Context) bool {
 func (sv *supervisor) drainWorkers() {
 	sv.mu.Lock()
 	sv.stopping = true
-	var stopped []*slot
-	for _, s := range sv.slots {
+	var stopped []*supervisedRoute
+	for _, s := range sv.supervised {
 		if s.stop != nil {
 			s.stop()
 			stopped = append(stopped, s)
@@ -178,7 +178,7 @@ func (sv *supervisor) stopControllers() error {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
 	errs := []error{sv.fatal}
-	for _, s := range sv.slots {
+	for _, s := range sv.supervised {
 		if s.route != nil {
 			errs = append(errs, s.route.close())
 		}
@@ -193,27 +193,27 @@ func (sv *supervisor) reconcileLocked(ctx context.Context) {
 		return
 	}
 	wanted := sv.defs.entries()
-	for id, s := range sv.slots {
+	for id, s := range sv.supervised {
 		entry, exists := wanted[id]
 		switch current := exists && s.runs(&entry); {
 		case s.route == nil && (!current || !time.Now().Before(s.retryAt)):
-			delete(sv.slots, id)
+			delete(sv.supervised, id)
 		case current:
 		case s.stop != nil:
 			s.retired = true
 			s.stop()
 		default:
 			_ = s.route.close() // the route has never run, so it has nothing to store
-			delete(sv.slots, id)
+			delete(sv.supervised, id)
 		}
 	}
 	for id := range wanted {
-		if sv.slots[id] == nil {
-			sv.slots[id] = sv.buildLocked(ctx, wanted[id])
+		if sv.supervised[id] == nil {
+			sv.supervised[id] = sv.buildLocked(ctx, wanted[id])
 		}
 	}
 	sv.publishLocked()
-	for _, s := range sv.slots {
+	for _, s := range sv.supervised {
 		if s.route != nil && s.stop == nil && sv.started {
 			own, stop := context.WithCancel(context.WithoutCancel(ctx))
 			s.stop = stop
@@ -222,14 +222,14 @@ func (sv *supervisor) reconcileLocked(ctx context.Context) {
 	}
 }
 
-// runs reports whether the slot can continue as the given route. A reload applies the changes to a route of the file.
-func (s *slot) runs(entry *route.Entry) bool {
+// runs reports whether the supervised route can continue as the given route. A reload applies the changes to a route of the file.
+func (s *supervisedRoute) runs(entry *route.Entry) bool {
 	bothInFile := s.entry.Origin == route.OriginFile && entry.Origin == route.OriginFile
 	return !s.retired && (bothInFile || reflect.DeepEqual(&s.entry, entry))
 }
 
-func (sv *supervisor) buildLocked(ctx context.Context, entry route.Entry) *slot {
-	s := &slot{entry: entry, drained: make(chan struct{}), done: make(chan struct{})}
+func (sv *supervisor) buildLocked(ctx context.Context, entry route.Entry) *supervisedRoute {
+	s := &supervisedRoute{entry: entry, drained: make(chan struct{}), done: make(chan struct{})}
 	f, err := sv.defs.file.ForRoute(&entry.Spec)
 	if err != nil {
 		sv.failLocked(s, err)
@@ -242,7 +242,7 @@ func (sv *supervisor) buildLocked(ctx context.Context, entry route.Entry) *slot 
 	return s
 }
 
-func (sv *supervisor) failLocked(s *slot, err error) {
+func (sv *supervisor) failLocked(s *supervisedRoute, err error) {
 	s.route = nil
 	s.err = err
 	s.retryAt = time.Now().Add(retryInterval)
@@ -252,31 +252,31 @@ func (sv *supervisor) failLocked(s *slot, err error) {
 	}
 }
 
-func (sv *supervisor) run(ctx context.Context, routeSlot *slot) {
-	defer close(routeSlot.done)
+func (sv *supervisor) run(ctx context.Context, running *supervisedRoute) {
+	defer close(running.done)
 	drained := func() {
 		sv.mu.Lock()
 		stopping := sv.stopping
 		sv.mu.Unlock()
 		if stopping {
-			close(routeSlot.drained)
+			close(running.drained)
 			<-sv.release
 		}
 	}
-	runErr := routeSlot.route.run(ctx, drained)
-	closeErr := routeSlot.route.close() // also after a failure
+	runErr := running.route.run(ctx, drained)
+	closeErr := running.route.close() // also after a failure
 	err := errors.Join(runErr, closeErr)
 
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
-	routeSlot.stop()
-	routeSlot.route = nil
-	routeSlot.err = err
+	running.stop()
+	running.route = nil
+	running.err = err
 	if err != nil {
-		if sv.isFatalLocked(routeSlot) {
-			sv.fatal = errors.Join(sv.fatal, withName(routeSlot.entry.ID(), err))
+		if sv.isFatalLocked(running) {
+			sv.fatal = errors.Join(sv.fatal, withName(running.entry.ID(), err))
 		}
-		sv.failLocked(routeSlot, err)
+		sv.failLocked(running, err)
 	}
 	if !sv.stopping { // the API shows a draining route until the process exits
 		sv.publishLocked()
@@ -287,7 +287,7 @@ func (sv *supervisor) run(ctx context.Context, routeSlot *slot) {
 // isFatalLocked reports whether the error of a route must end the process. That is the case if the backend rejects the
 // process, if the process has an internal error, if the default route has failed, or if all routes of the file have
 // failed.
-func (sv *supervisor) isFatalLocked(failed *slot) bool {
+func (sv *supervisor) isFatalLocked(failed *supervisedRoute) bool {
 	if errors.Is(failed.err, coordination.ErrRefused) {
 		return !errors.Is(sv.fatal, coordination.ErrRefused) // every route gets the same error
 	}
@@ -297,9 +297,9 @@ func (sv *supervisor) isFatalLocked(failed *slot) bool {
 	if failed.entry.Origin != route.OriginFile {
 		return false
 	}
-	usable := func(s *slot) bool { return s.entry.Origin == route.OriginFile && s.err == nil }
+	usable := func(s *supervisedRoute) bool { return s.entry.Origin == route.OriginFile && s.err == nil }
 	// On ZooKeeper, the default route's election is that of the whole deployment.
-	return failed.entry.Name == route.DefaultName || !slices.ContainsFunc(slices.Collect(maps.Values(sv.slots)), usable)
+	return failed.entry.Name == route.DefaultName || !slices.ContainsFunc(slices.Collect(maps.Values(sv.supervised)), usable)
 }
 
 func (sv *supervisor) publishLocked() {
@@ -327,7 +327,7 @@ func (sv *supervisor) publishLocked() {
 				Unread: hosted.ReverseUnknown,
 			}
 		}
-		if s := sv.slots[id]; s != nil && s.runs(new(wanted[id])) {
+		if s := sv.supervised[id]; s != nil && s.runs(new(wanted[id])) {
 			hosted.Err = s.err
 			if s.route != nil {
 				hosted.Server = s.route.server

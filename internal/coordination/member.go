@@ -138,7 +138,7 @@ func (m *member) publish(ctx context.Context) error {
 	id := m.node.cfg.ID
 	session := m.node.session
 	current := m.refresh()
-	views, claims := m.partitions.views()
+	views, intents := m.partitions.views()
 	records := map[string][]byte{}
 	if current.sessions[id] != session {
 		records[keyWorker+id] = encode(storedWorker{Session: session})
@@ -163,7 +163,7 @@ func (m *member) publish(ctx context.Context) error {
 	if err := m.put(ctx, records); err != nil {
 		return err
 	}
-	m.partitions.confirm(claims, m.refresh())
+	m.partitions.confirm(intents, m.refresh())
 	return nil
 }
 

@@ -13,9 +13,9 @@ const maxTransitions = 1000
 
 // partitions holds the states of a route's partitions on one worker, and decides on their transitions. It does no I/O.
 //
-// A worker starts a partition in two steps. It first reports the state starting, which is its claim. After it has read
-// the claim back, it checks the assignment again. The store orders all writes, so if the partition is reassigned at
-// the same time, either this worker sees the new assignment or the new owner sees the claim and waits.
+// A worker starts a partition in two steps. It first reports the state starting, which is its intent. After it has read
+// the intent back, it checks the assignment again. The store orders all writes, so if the partition is reassigned at
+// the same time, either this worker sees the new assignment or the new owner sees the intent and waits.
 type partitions struct {
 	worker     string
 	session    string
@@ -30,15 +30,15 @@ type partitions struct {
 }
 
 type partition struct {
-	state string
-	claim *claim // non-nil from the decision to start the partition until the end of that transition
-	busy  bool   // a transition is running
-	reset bool   // the leader has requested the transition from Failed to Offline
+	state  string
+	intent *startIntent // non-nil from the decision to start the partition until the end of that transition
+	busy   bool         // a transition is running
+	reset  bool         // the leader has requested the transition from Failed to Offline
 }
 
-type claim struct {
+type startIntent struct {
 	partition route.Partition
-	confirmed bool // the claim is stored, and the partition was still assigned to this worker after it
+	confirmed bool // the intent is stored, and the partition was still assigned to this worker after it
 }
 
 type transition struct {
@@ -78,8 +78,8 @@ func (ps *partitions) plan(s *snapshot, mayStart bool) (plan []transition) {
 				to = ""
 			}
 			part := route.Partition{Topic: name, Partition: n}
-			ps.setClaimLocked(own, part, to == Online)
-			if to != "" && (own.claim == nil || own.claim.confirmed) && ps.running < maxTransitions {
+			ps.setIntentLocked(own, part, to == Online)
+			if to != "" && (own.intent == nil || own.intent.confirmed) && ps.running < maxTransitions {
 				own.busy = true
 				own.reset = false
 				ps.running++
@@ -90,14 +90,14 @@ func (ps *partitions) plan(s *snapshot, mayStart bool) (plan []transition) {
 	return plan
 }
 
-// setClaimLocked claims a partition that is about to start, and withdraws the claim of any other.
-func (ps *partitions) setClaimLocked(own *partition, part route.Partition, starts bool) {
-	if starts == (own.claim != nil) {
+// setIntentLocked reports the intent to start a partition that is about to start, and withdraws it for any other.
+func (ps *partitions) setIntentLocked(own *partition, part route.Partition, starts bool) {
+	if starts == (own.intent != nil) {
 		return
 	}
-	own.claim = nil
+	own.intent = nil
 	if starts {
-		own.claim = &claim{partition: part}
+		own.intent = &startIntent{partition: part}
 	}
 	backoff.Wake(ps.unreported)
 }
@@ -175,20 +175,20 @@ func (ps *partitions) finish(t transition, err error) {
 	backoff.Wake(ps.unreported)
 }
 
-// views returns the states to report, as topic → state → partitions, and the unconfirmed claims among them.
-func (ps *partitions) views() (map[string]map[string][]int32, []*claim) {
+// views returns the states to report, as topic → state → partitions, and the unconfirmed intents among them.
+func (ps *partitions) views() (map[string]map[string][]int32, []*startIntent) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	views := make(map[string]map[string][]int32, len(ps.states))
-	var claims []*claim
+	var intents []*startIntent
 	for topic, states := range ps.states {
 		view := map[string][]int32{}
 		for n, own := range states {
 			state := own.state
-			if own.claim != nil {
+			if own.intent != nil {
 				state = starting
-				if !own.claim.confirmed {
-					claims = append(claims, own.claim)
+				if !own.intent.confirmed {
+					intents = append(intents, own.intent)
 				}
 			}
 			view[state] = append(view[state], n)
@@ -198,15 +198,15 @@ func (ps *partitions) views() (map[string]map[string][]int32, []*claim) {
 		}
 		views[topic] = view
 	}
-	return views, claims
+	return views, intents
 }
 
-// confirm allows the claimed partitions to start if they are still assigned to this worker. The snapshot must include
-// the records of the claims.
-func (ps *partitions) confirm(claims []*claim, s *snapshot) {
+// confirm allows the partitions with a reported intent to start if they are still assigned to this worker. The snapshot must include
+// the records of the intents.
+func (ps *partitions) confirm(intents []*startIntent, s *snapshot) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	for _, c := range claims {
+	for _, c := range intents {
 		own := ps.states[c.partition.Topic][c.partition.Partition]
 		if own != nil && ps.placementOf(s, c.partition.Topic).next(c.partition.Partition, own) == Online {
 			c.confirmed = true

@@ -198,20 +198,20 @@ func (s *snapshot) applyPins(topic string, value []byte) error {
 // computeViews combines the states that the live workers report for a topic.
 func (s *snapshot) computeViews(topic string, shared singles) {
 	holders := Assignment{}
-	claims := map[string][]int32{}
+	intents := map[string][]int32{}
 	for worker, stored := range s.views[topic] {
 		if s.Workers[worker].Live && stored.Session == s.sessions[worker] {
 			shared.addStates(holders, worker, stored.States)
 			if partitions := stored.States[starting]; len(partitions) > 0 {
-				claims[worker] = partitions
+				intents[worker] = partitions
 			}
 		}
 	}
 	view := holders
-	if len(claims) > 0 {
+	if len(intents) > 0 {
 		view = maps.Clone(holders)
 	}
-	for worker, partitions := range claims { // the controller sees a starting partition as Offline
+	for worker, partitions := range intents { // the controller sees a starting partition as Offline
 		shared.addStates(view, worker, map[string][]int32{Offline: partitions})
 	}
 	s.holders[topic] = holders

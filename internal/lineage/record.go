@@ -83,7 +83,7 @@ type Hop struct {
 	Route   string `json:"route"`
 	Cluster string `json:"cluster"` // the ID of the source cluster
 	Topic   string `json:"topic"`   // the source topic
-	Fingerprint
+	SourceIdentity
 
 	Since int64 `json:"since"` // when the route started to copy the topic, in Unix milliseconds
 	// Renewed is when the route last renewed this entry, in Unix milliseconds. It is 0 in the nested entries of
@@ -172,7 +172,7 @@ func Parse(text string) (Record, error) {
 //
 // If the lineage record is too long, Format first removes the topic patterns (Selection) of upstream routes, and then
 // those of all routes. That is safe: a route without patterns is assumed to mirror every topic, so no loop is missed.
-// Next it removes the fingerprints, which is safe too, because the cluster ID alone then identifies a cluster. If the
+// Next it removes the source identities, which is safe too, because the cluster ID alone then identifies a cluster. If the
 // lineage record is still too long, Format removes the entries of the most distant routes first, and returns true for
 // truncated.
 func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
@@ -215,7 +215,7 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 func (h *Hop) shortest() Hop {
 	short := *h
 	short.Selection = nil
-	short.Fingerprint = Fingerprint{}
+	short.SourceIdentity = SourceIdentity{}
 	return short
 }
 

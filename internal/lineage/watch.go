@@ -113,12 +113,12 @@ type Watch struct {
 	truncated     map[string]bool          // target topics whose lineage record exceeded the size limit
 	waitUntil     time.Time                // when the initial wait for the clusters ends; zero before the first topic
 
-	mu           sync.Mutex
-	rejected     map[string]*LoopError  // by source topic; guarded by mu
-	producers    map[string]ids         // by source topic: the result of Producers; guarded by mu
-	disabled     bool                   // a cluster has no ID, so there are no lineage records; guarded by mu
-	added        map[string]ids         // new producer IDs not yet merged into w.topics, by source topic; guarded by mu
-	fingerprints map[string]Fingerprint // by source topic; guarded by mu
+	mu         sync.Mutex
+	rejected   map[string]*LoopError     // by source topic; guarded by mu
+	producers  map[string]ids            // by source topic: the result of Producers; guarded by mu
+	disabled   bool                      // a cluster has no ID, so there are no lineage records; guarded by mu
+	added      map[string]ids            // new producer IDs not yet merged into w.topics, by source topic; guarded by mu
+	identities map[string]SourceIdentity // by source topic; guarded by mu
 }
 
 // watchedTopic is a source topic that the route mirrors or is about to mirror.
@@ -166,7 +166,7 @@ func NewWatch(cfg Config, source Store, target Target, log hclog.Logger, eventLo
 		added:     map[string]ids{},
 
 		identifyTarget: target.Identify,
-		fingerprints:   map[string]Fingerprint{},
+		identities:     map[string]SourceIdentity{},
 	}
 	watch.SetSelection(cfg.Selection)
 	return watch
@@ -175,15 +175,15 @@ func NewWatch(cfg Config, source Store, target Target, log hclog.Logger, eventLo
 // SetSelection replaces the route's include, exclude and rename patterns. The next Review updates the lineage records.
 func (w *Watch) SetSelection(s *Selection) { w.currentSelection.Store(s) }
 
-// SetSource records the fingerprints of the source topics that the identity describes. Call it before a topic is checked,
+// SetSource records the source identities of the source topics that the identity describes. Call it before a topic is checked,
 // and again whenever its partitions start, because the topic may have been recreated. It does not block.
 func (w *Watch) SetSource(source route.ClusterIdentity) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for topic := range source.Topics {
 		// A topic with an error has no ID in the response, and keeps the one that is known.
-		if found := fingerprintOf(&source, topic); !found.TopicID.IsZero() || w.fingerprints[topic].TopicID.IsZero() {
-			w.fingerprints[topic] = found
+		if found := sourceIdentityOf(&source, topic); !found.TopicID.IsZero() || w.identities[topic].TopicID.IsZero() {
+			w.identities[topic] = found
 		}
 	}
 }
@@ -192,7 +192,7 @@ func (w *Watch) SetSource(source route.ClusterIdentity) {
 func (w *Watch) sourceOf(topic string) *Hop {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return &Hop{Cluster: w.ends.Source, Topic: topic, Fingerprint: w.fingerprints[topic]}
+	return &Hop{Cluster: w.ends.Source, Topic: topic, SourceIdentity: w.identities[topic]}
 }
 
 // Admit checks topics for loops before their target topics are created, and returns the rejected topics. The argument
@@ -529,7 +529,7 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 		Route:            w.cfg.Route,
 		Cluster:          w.ends.Source,
 		Topic:            topic,
-		Fingerprint:      w.sourceOf(topic).Fingerprint,
+		SourceIdentity:   w.sourceOf(topic).SourceIdentity,
 		Since:            c.since,
 		Selection:        w.currentSelection.Load(),
 		Renewed:          time.Now().UnixMilli(),

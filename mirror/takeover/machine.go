@@ -47,8 +47,8 @@ type Config struct {
 	RecheckAfter time.Duration
 	// FetchResumed is described in mirror.Plan. It may be nil.
 	FetchResumed func() time.Time
-	// HoldFor, RetryInterval, DataLossGracePeriod and LateWriteWindow are described in mirror.Config.
-	HoldFor, RetryInterval, DataLossGracePeriod, LateWriteWindow time.Duration
+	// KeepFor, RetryInterval, DataLossGracePeriod and LateWriteWindow are described in mirror.Config.
+	KeepFor, RetryInterval, DataLossGracePeriod, LateWriteWindow time.Duration
 	// Jitter returns a random duration below its argument. It is the only source of randomness.
 	Jitter func(time.Duration) time.Duration
 }
@@ -203,7 +203,7 @@ func (m *Machine) FreeMemory() {
 
 // Stuck reports whether requests to the target have been failing for so long that the partition should free its memory.
 func (m *Machine) Stuck(now time.Time) bool {
-	return m.Failures() > 0 && now.Sub(m.failedAt) > m.cfg.HoldFor
+	return m.Failures() > 0 && now.Sub(m.failedAt) > m.cfg.KeepFor
 }
 
 // Restart returns to the state Querying, in which the worker asks the target for its last sequence number. No batch may

@@ -24,7 +24,7 @@ func newRig(t *testing.T, change func(*Config, *offsets.Checkpoint)) *rig {
 	t.Helper()
 	now := time.Unix(1_700_000_000, 0)
 	cfg := Config{
-		IDExpiration: 24 * time.Hour, HoldFor: 2 * time.Second, RetryInterval: 10 * time.Second, LateWriteWindow: 5 * time.Second,
+		IDExpiration: 24 * time.Hour, KeepFor: 2 * time.Second, RetryInterval: 10 * time.Second, LateWriteWindow: 5 * time.Second,
 		DataLossGracePeriod: time.Minute, Jitter: func(d time.Duration) time.Duration { return d / 2 },
 	}
 	c := offsets.Checkpoint{ProducerID: 7, Sequence: 10, TargetOffset: 100, Opened: true, AckedAt: now, TargetTopicID: route.TopicID{1}}

@@ -99,7 +99,7 @@ func (m *Machine) HandleResult(
 }
 
 func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError) Decision {
-	if v.Large && now.Sub(m.entered) > m.cfg.HoldFor {
+	if v.Large && now.Sub(m.entered) > m.cfg.KeepFor {
 		// Free the queued batches. Otherwise the partitions of one dead broker would use up the worker's memory.
 		v.discard()
 	}

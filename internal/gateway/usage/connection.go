@@ -31,9 +31,9 @@ type Connection struct {
 	number   int64 // 0 until the client has authenticated; the identity does not change after that
 	login    login
 	requests []clientswitch.Request
-	facts    map[Fact]struct{}
-	dropped  bool // a fact was not recorded
-	full     bool // a fact was not recorded since the last survey
+	items    map[Item]struct{}
+	dropped  bool // an item was not recorded
+	full     bool // an item was not recorded since the last survey
 }
 
 // login is the first SASL exchange. A broker does not let a later one change the principal (KIP-368).
@@ -142,32 +142,32 @@ func (c *Connection) Software() string {
 	return c.id.Software
 }
 
-// Lacks reports whether Record would add a fact. Only then does the gateway need to inspect a Produce or Fetch response.
-func (c *Connection) Lacks(fact Fact) bool {
+// Lacks reports whether Record would add an item. Only then does the gateway need to inspect a Produce or Fetch response.
+func (c *Connection) Lacks(item Item) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, known := c.facts[fact]
+	_, known := c.items[item]
 	return !known && !c.full
 }
 
 // Record adds an entry, such as a topic or a group, after a broker has authorized the client to use it.
-func (c *Connection) Record(fact Fact) {
+func (c *Connection) Record(item Item) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, known := c.facts[fact]; known || c.number == 0 {
+	if _, known := c.items[item]; known || c.number == 0 {
 		return
 	}
-	if !c.ledger.reserve(c.id, fact) {
+	if !c.ledger.reserve(c.id, item) {
 		c.dropped = true
 		c.full = true
 		return
 	}
 
-	if c.facts == nil {
-		c.facts = map[Fact]struct{}{}
+	if c.items == nil {
+		c.items = map[Item]struct{}{}
 	}
-	fact.name = strings.Clone(fact.name) // it must not keep the buffer of a message alive
-	c.facts[fact] = struct{}{}
+	item.name = strings.Clone(item.name) // it must not keep the buffer of a message alive
+	c.items[item] = struct{}{}
 }
 
 func (c *Connection) incompleteLocked() bool { return c.dropped || len(c.requests) == maxRequests }
@@ -177,7 +177,7 @@ func (c *Connection) Describe(members []clientswitch.Member, names TopicNames) (
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.full = false
-	client := describe(c.id, maps.Keys(c.facts), names)
+	client := describe(c.id, maps.Keys(c.items), names)
 	client.Connections = 1
 	client.Members = members
 	client.Requests = slices.Clone(c.requests)

@@ -14,7 +14,7 @@ import (
 // Ledger holds the closed connections, and accounts for the memory of all connections. It is safe for concurrent use.
 type Ledger struct {
 	mu           sync.Mutex // guards the fields below; acquired after Connection.mu
-	active, idle pool       // idle has the closed connections without a fact, which need no ACL
+	active, idle pool       // idle has the closed connections without an item, which need no ACL
 	now          time.Duration
 	opened       int64 // the number of connections so far
 }
@@ -40,7 +40,7 @@ func (a accounts) add(id clientswitch.Identity, size int64) {
 // closedClient combines the closed connections of a client. The times are those of the expiry.
 type closedClient struct {
 	number                 int64 // of the first connection
-	facts                  map[Fact]time.Duration
+	items                  map[Item]time.Duration
 	requests               map[clientswitch.Request]time.Duration
 	until, incompleteUntil time.Duration
 }
@@ -53,7 +53,7 @@ func NewLedger(limit int64) *Ledger {
 	return &Ledger{active: newPool(limit - limit/8), idle: newPool(limit / 8)}
 }
 
-// clientSize is the memory for the accounts of a client, and for a closedClient without facts.
+// clientSize is the memory for the accounts of a client, and for a closedClient without items.
 func clientSize(id clientswitch.Identity) int64 {
 	return int64(2560 + len(id.ClientID) + len(id.Software) + len(id.User))
 }
@@ -86,10 +86,10 @@ func (p *pool) charge(id clientswitch.Identity, size int64) {
 	p.clients.add(id, size)
 }
 
-func (l *Ledger) reserve(id clientswitch.Identity, fact Fact) bool {
+func (l *Ledger) reserve(id clientswitch.Identity, item Item) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.active.reserve(id, fact.size())
+	return l.active.reserve(id, item.size())
 }
 
 func (l *Ledger) nextNumber() int64 {
@@ -99,7 +99,7 @@ func (l *Ledger) nextNumber() int64 {
 	return l.opened
 }
 
-// keep takes over the facts of a closed connection. That needs no further memory, so a full ledger does not forget the
+// keep takes over the items of a closed connection. That needs no further memory, so a full ledger does not forget the
 // clients that an outage disconnects.
 func (l *Ledger) keep(conn *Connection) {
 	l.mu.Lock()
@@ -119,18 +119,18 @@ func (l *Ledger) keep(conn *Connection) {
 
 	client := into.closed[conn.id]
 	if client == nil {
-		client = &closedClient{number: conn.number, facts: map[Fact]time.Duration{}, requests: map[clientswitch.Request]time.Duration{}}
+		client = &closedClient{number: conn.number, items: map[Item]time.Duration{}, requests: map[clientswitch.Request]time.Duration{}}
 		into.closed[conn.id] = client
 	}
 	client.until = until
 	if conn.incompleteLocked() {
 		client.incompleteUntil = until
 	}
-	for fact := range conn.facts {
-		if client.facts[fact] != 0 {
-			into.release(conn.id, fact.size())
+	for item := range conn.items {
+		if client.items[item] != 0 {
+			into.release(conn.id, item.size())
 		}
-		client.facts[fact] = until
+		client.items[item] = until
 	}
 	for _, request := range conn.requests {
 		if client.requests[request] != 0 || len(client.requests) < maxRequests {
@@ -153,14 +153,14 @@ func (l *Ledger) Age(elapsed time.Duration) {
 func (p *pool) expire(now time.Duration) {
 	for id, client := range p.closed {
 		var freed int64
-		for fact, until := range client.facts {
+		for item, until := range client.items {
 			if until <= now {
-				delete(client.facts, fact)
-				freed += fact.size()
+				delete(client.items, item)
+				freed += item.size()
 			}
 		}
 		if freed > 0 {
-			client.facts = maps.Collect(maps.All(client.facts)) // a map keeps the memory of its deleted entries
+			client.items = maps.Collect(maps.All(client.items)) // a map keeps the memory of its deleted entries
 		}
 		maps.DeleteFunc(client.requests, func(_ clientswitch.Request, until time.Duration) bool { return until <= now })
 		if client.until <= now {
@@ -186,7 +186,7 @@ func (l *Ledger) Closed(names TopicNames) (entries []Entry) {
 	defer l.mu.Unlock()
 	for _, from := range []*pool{&l.active, &l.idle} {
 		for id, closed := range from.closed {
-			client := describe(id, maps.Keys(closed.facts), names)
+			client := describe(id, maps.Keys(closed.items), names)
 			client.Requests = slices.Collect(maps.Keys(closed.requests))
 			client.Incomplete = closed.incompleteUntil > l.now
 			entries = append(entries, Entry{client: client, number: closed.number})

@@ -75,11 +75,11 @@ func (p produce) run(ctx context.Context, t *trial) error {
 	}
 	switch {
 	case p.want == rejected:
-		return verdict(Broken, "%v was acknowledged, but Kafka rejects it with %s", p, p.rejection.Message)
+		return conclude(Broken, "%v was acknowledged, but Kafka rejects it with %s", p, p.rejection.Message)
 	case p.want == duplicate && ack.Offset != original.Offset:
-		return verdict(Broken, "%v was acknowledged at offset %d, and again at offset %d", p, original.Offset, ack.Offset)
+		return conclude(Broken, "%v was acknowledged at offset %d, and again at offset %d", p, original.Offset, ack.Offset)
 	case p.want == appended && ack.Offset != t.end:
-		return verdict(Broken, "%v was acknowledged at offset %d, but the next offset was %d", p, ack.Offset, t.end)
+		return conclude(Broken, "%v was acknowledged at offset %d, but the next offset was %d", p, ack.Offset, t.end)
 	}
 
 	t.acked = append(t.acked, ackedBatch{Batch: sent, Ack: ack, duplicate: p.want == duplicate})
@@ -119,14 +119,14 @@ func (p produce) judgeError(t *trial, err error) error {
 	case code == nil, errors.Is(code, kerr.TopicAuthorizationFailed), isFirst && p.plain:
 		return fmt.Errorf("produce %v: %w", p, err)
 	case isFirst && p.sequence != 0:
-		return verdict(NotTested, "the target rejects a high first sequence with %s, and the probe cannot send 2^31 records",
+		return conclude(NotTested, "the target rejects a high first sequence with %s, and the probe cannot send 2^31 records",
 			code.Message)
 	case isFirst:
-		return verdict(Unavailable, "the target rejects the first batch of an idempotent producer: %v", err)
+		return conclude(Unavailable, "the target rejects the first batch of an idempotent producer: %v", err)
 	case p.rejection == nil:
-		return verdict(Broken, "%v was rejected with %s, but Kafka acknowledges it", p, code.Message)
+		return conclude(Broken, "%v was rejected with %s, but Kafka acknowledges it", p, code.Message)
 	case !errors.Is(code, p.rejection):
-		return verdict(Broken, "%v was rejected with %s, but Kafka returns %s", p, code.Message, p.rejection.Message)
+		return conclude(Broken, "%v was rejected with %s, but Kafka returns %s", p, code.Message, p.rejection.Message)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (producerFields) run(ctx context.Context, t *trial) error {
 	}
 	for i, entry := range entries {
 		if want := t.expected[i].Producer; entry.Producer != want {
-			return verdict(Broken, "offset %d was produced with %+v, but is fetched with %+v", entry.Offset, want, entry.Producer)
+			return conclude(Broken, "offset %d was produced with %+v, but is fetched with %+v", entry.Offset, want, entry.Producer)
 		}
 	}
 	return nil
@@ -160,9 +160,9 @@ func (responseTimestamps) run(ctx context.Context, t *trial) error {
 		stored := entries[acked.Offset-t.first]
 		switch {
 		case acked.duplicate && acked.LogAppendTime != stored.Timestamp:
-			return verdict(Broken, "the response to a duplicate does not have the timestamp of the stored batch")
+			return conclude(Broken, "the response to a duplicate does not have the timestamp of the stored batch")
 		case !acked.duplicate && !stored.AppendTime && acked.LogAppendTime > 0:
-			return verdict(Broken, "the response to a new batch has a log append time, although the topic uses CreateTime")
+			return conclude(Broken, "the response to a new batch has a log append time, although the topic uses CreateTime")
 		}
 	}
 	return nil
@@ -181,7 +181,7 @@ func (d describeProducer) run(ctx context.Context, t *trial) error {
 	}
 	active, err := t.partition.DescribeProducers(ctx)
 	if code := rejectionOf(err); code != nil { // a lane reads the log instead only if the request is not offered
-		return verdict(Broken, "the target offers the request, but rejects it with %s", code.Message)
+		return conclude(Broken, "the target offers the request, but rejects it with %s", code.Message)
 	}
 	if err != nil {
 		return unavailableIfRefused("DescribeProducers", err)
@@ -192,7 +192,7 @@ func (d describeProducer) run(ctx context.Context, t *trial) error {
 			a.LastTimestamp == entries[len(entries)-1].Timestamp
 	}
 	if !slices.ContainsFunc(active, correct) {
-		return verdict(Broken, "the response does not have the epoch, sequence and timestamp of the producer's last batch")
+		return conclude(Broken, "the response does not have the epoch, sequence and timestamp of the producer's last batch")
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (w writeMarkers) run(ctx context.Context, t *trial) error {
 	code := rejectionOf(err)
 	switch {
 	case err == nil && w.rejection != nil:
-		return verdict(Broken, "a marker with an older coordinator epoch was acknowledged, but Kafka rejects it with %s",
+		return conclude(Broken, "a marker with an older coordinator epoch was acknowledged, but Kafka rejects it with %s",
 			w.rejection.Message)
 	case err == nil:
 		for range w.count {
@@ -227,7 +227,7 @@ func (w writeMarkers) run(ctx context.Context, t *trial) error {
 	case isFirst || code == nil:
 		return unavailableIfRefused("WriteTxnMarkers", err)
 	case w.rejection == nil || !errors.Is(code, w.rejection):
-		return verdict(Broken, "a marker with coordinator epoch %d was rejected with %s", w.coordinatorEpoch, code.Message)
+		return conclude(Broken, "a marker with coordinator epoch %d was rejected with %s", w.coordinatorEpoch, code.Message)
 	}
 	return nil
 }

@@ -64,8 +64,8 @@ func testRule(ctx context.Context, partition Partition, rule Rule) Result {
 		if err == nil {
 			return Result{Rule: rule, Status: Holds}
 		}
-		if verdict, ok := errors.AsType[*verdictError](err); ok {
-			return Result{Rule: rule, Status: verdict.status, Reason: verdict.reason}
+		if result, ok := errors.AsType[*resultError](err); ok {
+			return Result{Rule: rule, Status: result.status, Reason: result.reason}
 		}
 
 		retry := attempt < maxAttempts && !errclass.DeniedOrUnsupported(err)
@@ -75,16 +75,16 @@ func testRule(ctx context.Context, partition Partition, rule Rule) Result {
 	}
 }
 
-// verdictError ends a trial with a status. Any other error says nothing about the rule.
-type verdictError struct {
+// resultError ends a trial with a status. Any other error says nothing about the rule.
+type resultError struct {
 	status Status
 	reason string
 }
 
-func (e *verdictError) Error() string { return e.reason }
+func (e *resultError) Error() string { return e.reason }
 
-func verdict(status Status, format string, args ...any) error {
-	return &verdictError{status: status, reason: fmt.Sprintf(format, args...)}
+func conclude(status Status, format string, args ...any) error {
+	return &resultError{status: status, reason: fmt.Sprintf(format, args...)}
 }
 
 // rejectionOf returns the error code in err if it is the broker's final response to a request, and otherwise nil.
@@ -100,9 +100,9 @@ func rejectionOf(err error) *kerr.Error {
 func unavailableIfRefused(request string, err error) error {
 	switch {
 	case errors.Is(err, wire.ErrUnsupported):
-		return verdict(Unavailable, "the target does not offer the %s request", request)
+		return conclude(Unavailable, "the target does not offer the %s request", request)
 	case rejectionOf(err) != nil:
-		return verdict(Unavailable, "the target refuses the %s request: %v", request, err)
+		return conclude(Unavailable, "the target refuses the %s request: %v", request, err)
 	}
 	return err
 }
@@ -165,20 +165,20 @@ func (t *trial) verifiedLog(ctx context.Context) ([]Entry, error) {
 		return nil, err
 	}
 	if log.End != t.end {
-		return nil, verdict(Broken, "the log ends at offset %d, but the responses imply %d", log.End, t.end)
+		return nil, conclude(Broken, "the log ends at offset %d, but the responses imply %d", log.End, t.end)
 	}
 	if t.start > 0 && log.Start != t.start {
-		return nil, verdict(Broken, "the log starts at offset %d after DeleteRecords up to %d", log.Start, t.start)
+		return nil, conclude(Broken, "the log starts at offset %d after DeleteRecords up to %d", log.Start, t.start)
 	}
 
 	same := func(a, b Entry) bool { return a.Offset == b.Offset && a.Marker == b.Marker && a.Number == b.Number }
 	for i, want := range t.expected {
 		if i >= len(log.Entries) || !same(log.Entries[i], want) {
-			return nil, verdict(Broken, "offset %d of the log does not have what the target has acknowledged", want.Offset)
+			return nil, conclude(Broken, "offset %d of the log does not have what the target has acknowledged", want.Offset)
 		}
 	}
 	if len(log.Entries) > len(t.expected) {
-		return nil, verdict(Broken, "the log has more records than the target has acknowledged")
+		return nil, conclude(Broken, "the log has more records than the target has acknowledged")
 	}
 	return log.Entries, nil
 }

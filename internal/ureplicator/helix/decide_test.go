@@ -35,45 +35,45 @@ func TestParticipantDecides(t *testing.T) {
 		change     func(*Message)
 		want       decision
 	}{
-		{"starts", Offline, Online, []string{"off"}, nil, decision{verdict: run, valid: parts("off")}},
-		{"starts an unknown partition", Offline, Online, []string{"new"}, nil, decision{verdict: run, valid: parts("new")}},
-		{"stops", Online, Offline, []string{"on"}, nil, decision{verdict: run, valid: parts("on")}},
-		{"drops", Offline, Dropped, []string{"off"}, nil, decision{verdict: run, valid: parts("off")}},
-		{"resets", Error, Offline, []string{"err"}, nil, decision{verdict: run, valid: parts("err")}},
-		{"drops from error", Error, Dropped, []string{"err"}, nil, decision{verdict: run, valid: parts("err")}},
-		{"already in the to-state", Offline, Online, []string{"on"}, nil, decision{verdict: discard, resendStates: true}},
-		{"in a different state", Online, Offline, []string{"err"}, nil, decision{verdict: discard, resendStates: true}},
-		{"is busy", Offline, Online, []string{"busy"}, nil, decision{verdict: discard}},
-		{"invalid transition", Online, Dropped, []string{"on"}, nil, decision{verdict: run, invalid: parts("on")}},
-		{"batch", Offline, Online, []string{"new", "on", "busy", "off", "new"}, nil, decision{verdict: run, valid: parts("new", "off")}},
-		{"no operation", "", "", nil, func(m *Message) { m.Type = msgNoOp }, decision{verdict: discard}},
+		{"starts", Offline, Online, []string{"off"}, nil, decision{action: run, valid: parts("off")}},
+		{"starts an unknown partition", Offline, Online, []string{"new"}, nil, decision{action: run, valid: parts("new")}},
+		{"stops", Online, Offline, []string{"on"}, nil, decision{action: run, valid: parts("on")}},
+		{"drops", Offline, Dropped, []string{"off"}, nil, decision{action: run, valid: parts("off")}},
+		{"resets", Error, Offline, []string{"err"}, nil, decision{action: run, valid: parts("err")}},
+		{"drops from error", Error, Dropped, []string{"err"}, nil, decision{action: run, valid: parts("err")}},
+		{"already in the to-state", Offline, Online, []string{"on"}, nil, decision{action: discard, resendStates: true}},
+		{"in a different state", Online, Offline, []string{"err"}, nil, decision{action: discard, resendStates: true}},
+		{"is busy", Offline, Online, []string{"busy"}, nil, decision{action: discard}},
+		{"invalid transition", Online, Dropped, []string{"on"}, nil, decision{action: run, invalid: parts("on")}},
+		{"batch", Offline, Online, []string{"new", "on", "busy", "off", "new"}, nil, decision{action: run, valid: parts("new", "off")}},
+		{"no operation", "", "", nil, func(m *Message) { m.Type = msgNoOp }, decision{action: discard}},
 		{
 			"other session", Offline, Online,
 			[]string{"off"},
 			func(m *Message) { m.TargetSession = "5f" },
-			decision{verdict: stale},
+			decision{action: stale},
 		},
-		{"any session", Offline, Online, []string{"off"}, func(m *Message) { m.TargetSession = "*" }, decision{verdict: run, valid: parts("off")}},
+		{"any session", Offline, Online, []string{"off"}, func(m *Message) { m.TargetSession = "*" }, decision{action: run, valid: parts("off")}},
 		{
 			"other instance", Offline, Online,
 			[]string{"off"},
 			func(m *Message) { m.Target = "b_1" },
-			decision{verdict: leave},
+			decision{action: leave},
 		},
-		{"already read", Offline, Online, []string{"off"}, func(m *Message) { m.Status = "read" }, decision{verdict: leave}},
-		{"expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Second }, decision{verdict: discard}},
-		{"not expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Hour }, decision{verdict: run, valid: parts("off")}},
+		{"already read", Offline, Online, []string{"off"}, func(m *Message) { m.Status = "read" }, decision{action: leave}},
+		{"expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Second }, decision{action: discard}},
+		{"not expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Hour }, decision{action: run, valid: parts("off")}},
 		{
 			"cancellation", Offline, Online,
 			[]string{"off"},
 			func(m *Message) { m.Type = msgCancellation },
-			decision{verdict: cancel},
+			decision{action: cancel},
 		},
-		{"other type", "", "", nil, func(m *Message) { m.Type = "USER_DEFINE_MSG" }, decision{verdict: discard}},
-		{"other model", Offline, Online, []string{"off"}, func(m *Message) { m.StateModel = "Task" }, decision{verdict: leave}},
-		{"other factory", Offline, Online, []string{"off"}, func(m *Message) { m.Factory = "x" }, decision{verdict: leave}},
-		{"no states", "", "", []string{"off"}, nil, decision{verdict: discard}},
-		{"no partition", Offline, Online, nil, nil, decision{verdict: discard}},
+		{"other type", "", "", nil, func(m *Message) { m.Type = "USER_DEFINE_MSG" }, decision{action: discard}},
+		{"other model", Offline, Online, []string{"off"}, func(m *Message) { m.StateModel = "Task" }, decision{action: leave}},
+		{"other factory", Offline, Online, []string{"off"}, func(m *Message) { m.Factory = "x" }, decision{action: leave}},
+		{"no states", "", "", []string{"off"}, nil, decision{action: discard}},
+		{"no partition", Offline, Online, nil, nil, decision{action: discard}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -84,7 +84,7 @@ func TestParticipantDecides(t *testing.T) {
 				tc.change(m)
 			}
 			got := state.decide(m)
-			require.Equal(t, got.verdict == run, got.reason == "", "the reason is %q", got.reason)
+			require.Equal(t, got.action == run, got.reason == "", "the reason is %q", got.reason)
 			got.reason = ""
 			require.Equal(t, tc.want, got)
 		})

@@ -7,7 +7,7 @@ import (
 
 type participantMetrics struct {
 	transitions *prometheus.CounterVec // labels: from, to, result
-	messages    *prometheus.CounterVec // label: verdict
+	messages    *prometheus.CounterVec // label: action
 	commits     prometheus.Counter
 	joins       prometheus.Counter
 	suspended   prometheus.Gauge
@@ -23,7 +23,7 @@ func newParticipantMetrics(reg prometheus.Registerer) *participantMetrics {
 		messages: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_helix_messages_total",
 			Help: "Helix messages read: run, discarded, or left in the queue.",
-		}, []string{"verdict"}),
+		}, []string{"action"}),
 		commits: factory.NewCounter(prometheus.CounterOpts{
 			Name: "causeway_helix_commits_total",
 			Help: "ZooKeeper transactions in which this instance wrote the current states of its partitions.",

@@ -2,12 +2,12 @@ package helix
 
 import "time"
 
-// verdict is the action that a participant takes for a message.
-type verdict int8
+// action is what a participant does with a message.
+type action int8
 
 const (
 	// leave keeps the message in the queue, because it is not for this participant or is already being processed.
-	leave verdict = iota
+	leave action = iota
 	// discard deletes the message without executing it.
 	discard
 	// stale deletes a message that is addressed to another session. If the message was created after this session
@@ -19,7 +19,7 @@ const (
 	run
 )
 
-func (v verdict) String() string {
+func (v action) String() string {
 	return [...]string{leave: "left", discard: "discarded", stale: "discarded", cancel: "discarded", run: "run"}[v]
 }
 
@@ -34,7 +34,7 @@ type participantState struct {
 // decision is what a participant should do with a message, and why. The fields valid and invalid are set only if the
 // message is to be executed.
 type decision struct {
-	verdict      verdict
+	action       action
 	reason       string
 	valid        []Partition // partitions to move to the message's to-state
 	invalid      []Partition // partitions whose transition is not in the state model; they go to ERROR
@@ -51,29 +51,29 @@ func isValidTransition(from, to State) bool { return to != "" && nextState(from,
 func (b participantState) decide(message *Message) decision {
 	switch {
 	case message.Type == msgNoOp:
-		return decision{verdict: discard, reason: "no operation"}
+		return decision{action: discard, reason: "no operation"}
 	case message.TargetSession != b.session && message.TargetSession != anySession:
-		return decision{verdict: stale, reason: "the message is addressed to another session"}
+		return decision{action: stale, reason: "the message is addressed to another session"}
 	case message.Target != "" && message.Target != b.instance:
-		return decision{verdict: leave, reason: "the message is addressed to another instance"}
+		return decision{action: leave, reason: "the message is addressed to another instance"}
 	case message.Status != msgNew && message.Status != "":
-		return decision{verdict: leave, reason: "state " + message.Status}
+		return decision{action: leave, reason: "state " + message.Status}
 	case message.Expiry > 0 && b.now.After(message.Created.Add(message.Expiry)):
-		return decision{verdict: discard, reason: "expired"}
+		return decision{action: discard, reason: "expired"}
 	case message.Type == msgCancellation:
-		return decision{verdict: cancel, reason: "cancellation"}
+		return decision{action: cancel, reason: "cancellation"}
 	case message.Type != msgTransition:
-		return decision{verdict: discard, reason: "unknown type"}
+		return decision{action: discard, reason: "unknown type"}
 	case len(message.invalidFields()) > 0:
-		return decision{verdict: discard, reason: "incomplete"}
+		return decision{action: discard, reason: "incomplete"}
 	case message.StateModel != OnlineOffline || message.Factory != DefaultFactory:
-		return decision{verdict: leave, reason: "unknown state model"}
+		return decision{action: leave, reason: "unknown state model"}
 	}
 	return b.decideTransition(message)
 }
 
 func (b participantState) decideTransition(m *Message) decision {
-	result := decision{verdict: discard, reason: "the message's FROM_STATE does not match the partition's current state"}
+	result := decision{action: discard, reason: "the message's FROM_STATE does not match the partition's current state"}
 	seen := make(map[string]bool, len(m.Partitions))
 	for _, name := range m.Partitions {
 		p := Partition{m.Resource, name}
@@ -93,7 +93,7 @@ func (b participantState) decideTransition(m *Message) decision {
 	}
 
 	if len(result.valid)+len(result.invalid) > 0 { // the current states are written after the transition anyway
-		result.verdict = run
+		result.action = run
 		result.reason = ""
 		result.resendStates = false
 	}

@@ -255,7 +255,7 @@ func (t *participantSession) process(ctx context.Context, messages []*Message) e
 	t.mu.Lock()
 	state := t.participantStateLocked(now)
 	for _, m := range messages {
-		if state.decide(m).verdict == cancel {
+		if state.decide(m).action == cancel {
 			cancels = append(cancels, m)
 		} else {
 			rest = append(rest, m)
@@ -267,9 +267,9 @@ func (t *participantSession) process(ctx context.Context, messages []*Message) e
 	}
 	for _, m := range rest {
 		d := state.decide(m)
-		t.p.metrics.messages.WithLabelValues(d.verdict.String()).Inc()
+		t.p.metrics.messages.WithLabelValues(d.action.String()).Inc()
 		t.logDecision(m, d)
-		switch d.verdict {
+		switch d.action {
 		case run:
 			t.startJobsLocked(ctx, m, d)
 		case stale:
@@ -291,11 +291,11 @@ func (t *participantSession) process(ctx context.Context, messages []*Message) e
 func (t *participantSession) logDecision(m *Message, d decision) {
 	if d.expected() {
 		t.log.Debug("received Helix message", "id", m.ID, "type", m.Type, "resource", m.Resource,
-			"from", string(m.From), "to", string(m.To), "verdict", d.verdict.String(), "reason", d.reason)
+			"from", string(m.From), "to", string(m.To), "action", d.action.String(), "reason", d.reason)
 		return
 	}
 	t.log.Warn("received unexpected Helix message", "id", m.ID, "type", m.Type, "resource", m.Resource,
-		"verdict", d.verdict.String(), "reason", d.reason, "missing", strings.Join(m.invalidFields(), ","))
+		"action", d.action.String(), "reason", d.reason, "missing", strings.Join(m.invalidFields(), ","))
 }
 
 func (t *participantSession) participantStateLocked(now time.Time) participantState {

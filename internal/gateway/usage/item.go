@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Fact is one entry in the lists of a client, such as a topic that the client writes or its transactional ID.
-type Fact struct {
+// Item is one entry in the lists of a client, such as a topic that the client writes or its transactional ID.
+type Item struct {
 	name   string
 	topic  route.TopicID
 	number int64
@@ -33,60 +33,60 @@ const (
 )
 
 // Produces means that the client writes a topic, to which it refers by either its name or its ID on the active cluster.
-func Produces(name string, id route.TopicID) Fact {
-	return Fact{kind: kindProduces, name: Clip(name), topic: id}
+func Produces(name string, id route.TopicID) Item {
+	return Item{kind: kindProduces, name: Clip(name), topic: id}
 }
 
 // Consumes is like Produces, for a topic that the client reads.
-func Consumes(name string, id route.TopicID) Fact {
-	return Fact{kind: kindConsumes, name: Clip(name), topic: id}
+func Consumes(name string, id route.TopicID) Item {
+	return Item{kind: kindConsumes, name: Clip(name), topic: id}
 }
 
 // ProducerID means that the brokers see the client's batches with an ID. It is negative without idempotence.
-func ProducerID(id int64) Fact { return Fact{kind: kindProducerID, number: max(id, -1)} }
+func ProducerID(id int64) Item { return Item{kind: kindProducerID, number: max(id, -1)} }
 
 // TransactionalID means that the client uses a transactional ID.
-func TransactionalID(id string) Fact { return Fact{kind: kindTransactionalID, name: Clip(id)} }
+func TransactionalID(id string) Item { return Item{kind: kindTransactionalID, name: Clip(id)} }
 
 // NoAcks means that the client produces with acks=0.
-func NoAcks() Fact { return Fact{kind: kindNoAcks} }
+func NoAcks() Item { return Item{kind: kindNoAcks} }
 
-func commits(group string) Fact { return Fact{kind: kindCommits, name: Clip(group)} }
+func commits(group string) Item { return Item{kind: kindCommits, name: Clip(group)} }
 
-// membership puts three names into one, so that the other facts stay small. The number is the length of the group.
-func membership(member clientswitch.Member) Fact {
+// membership puts three names into one, so that the other items stay small. The number is the length of the group.
+func membership(member clientswitch.Member) Item {
 	group := Clip(member.Group)
-	return Fact{kind: kindMember, name: group + member.Protocol + " " + Clip(member.ID), number: int64(len(group))}
+	return Item{kind: kindMember, name: group + member.Protocol + " " + Clip(member.ID), number: int64(len(group))}
 }
 
-// size is the memory of a fact in a map that has just grown.
-func (f Fact) size() int64 { return int64(160 + len(f.name)) }
+// size is the memory of an item in a map that has just grown.
+func (f Item) size() int64 { return int64(160 + len(f.name)) }
 
-func describe(id clientswitch.Identity, facts iter.Seq[Fact], names TopicNames) clientswitch.Client {
+func describe(id clientswitch.Identity, items iter.Seq[Item], names TopicNames) clientswitch.Client {
 	client := clientswitch.NewClient(id)
-	topic := func(fact Fact) string {
-		if name := cmp.Or(fact.name, names[fact.topic]); name != "" {
+	topic := func(item Item) string {
+		if name := cmp.Or(item.name, names[item.topic]); name != "" {
 			return name
 		}
-		return fact.topic.String()
+		return item.topic.String()
 	}
-	for fact := range facts {
-		switch fact.kind {
+	for item := range items {
+		switch item.kind {
 		case kindProduces:
-			client.Produces = append(client.Produces, topic(fact))
+			client.Produces = append(client.Produces, topic(item))
 		case kindConsumes:
-			client.Consumes = append(client.Consumes, topic(fact))
+			client.Consumes = append(client.Consumes, topic(item))
 		case kindProducerID:
-			client.ProducerIDs = append(client.ProducerIDs, fact.number)
+			client.ProducerIDs = append(client.ProducerIDs, item.number)
 		case kindTransactionalID:
-			client.TransactionalIDs = append(client.TransactionalIDs, fact.name)
+			client.TransactionalIDs = append(client.TransactionalIDs, item.name)
 		case kindCommits:
-			client.Commits = append(client.Commits, fact.name)
+			client.Commits = append(client.Commits, item.name)
 		case kindNoAcks:
 			client.NoAcks = true
 		case kindMember:
-			member := clientswitch.Member{Group: fact.name[:fact.number], ClientID: id.ClientID}
-			member.Protocol, member.ID, _ = strings.Cut(fact.name[fact.number:], " ")
+			member := clientswitch.Member{Group: item.name[:item.number], ClientID: id.ClientID}
+			member.Protocol, member.ID, _ = strings.Cut(item.name[item.number:], " ")
 			client.Members = append(client.Members, member)
 		}
 	}
@@ -145,11 +145,11 @@ func (c *Connection) Observe(req kmsg.Request, resp kmsg.Response) {
 	}
 }
 
-func (c *Connection) recordUnless(errorCode int16, facts ...Fact) {
+func (c *Connection) recordUnless(errorCode int16, items ...Item) {
 	if errorCode != 0 {
 		return
 	}
-	for _, fact := range facts {
-		c.Record(fact)
+	for _, item := range items {
+		c.Record(item)
 	}
 }

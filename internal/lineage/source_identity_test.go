@@ -35,7 +35,7 @@ func TestLoopsBetweenClustersWithOneID(t *testing.T) {
 			t.Parallel()
 			for drop, want := range map[bool]string{false: row.want, true: row.withDrop} {
 				first := hop("X", "b", "t", 1)
-				first.Fingerprint = Fingerprint{TopicID: row.origin, Broker: checksum("a:9092")}
+				first.SourceIdentity = SourceIdentity{TopicID: row.origin, Broker: checksum("a:9092")}
 				first.Drop = drop
 				c := candidate(hop("X", "c", "t", 2, first), ClusterTopic{"X", "t"})
 				c.Drop = drop

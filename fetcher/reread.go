@@ -12,7 +12,7 @@ import (
 )
 
 // This file connects LogIdentity to the fetch loops. To detect a recreated topic, a loop fetches a previously read
-// batch again. That fetch (a probe) is an ordinary partition entry with an earlier offset, so it needs no separate
+// batch again. That fetch (a reread) is an ordinary partition entry with an earlier offset, so it needs no separate
 // request.
 
 var errRecreated = errors.New("the source topic was probably recreated: " +
@@ -27,10 +27,10 @@ func recreatedError() *route.PartitionError {
 	}
 }
 
-// planProbe decides whether the partition must be checked for a recreated topic. If so, it sets the fetch offset in demand
+// planReread decides whether the partition must be checked for a recreated topic. If so, it sets the fetch offset in demand
 // to the offset of a previously read batch.
-func (l *loop) planProbe(partSlot *slot, demand *fetchDemand, at *placement) {
-	partSlot.probe = probe{}
+func (l *loop) planReread(partSlot *slot, demand *fetchDemand, at *placement) {
+	partSlot.reread = reread{}
 	id := partSlot.m.identity
 	if id == nil {
 		return
@@ -42,9 +42,9 @@ func (l *loop) planProbe(partSlot *slot, demand *fetchDemand, at *placement) {
 	default:
 		id.paused()
 	}
-	partSlot.probe = id.nextProbe(demand.at.Offset)
-	if partSlot.probe.active {
-		demand.at = route.Position{Offset: partSlot.probe.offset, LeaderEpoch: -1}
+	partSlot.reread = id.nextReread(demand.at.Offset)
+	if partSlot.reread.active {
+		demand.at = route.Position{Offset: partSlot.reread.offset, LeaderEpoch: -1}
 	}
 }
 
@@ -59,8 +59,8 @@ func (l *loop) verify(partSlot *slot, rp *kmsg.FetchResponseTopicPartition, exte
 		l.drop(partSlot) // the partition has moved to another fetch loop, which fetches the same offset again
 		return false
 	}
-	if partSlot.probe.active {
-		return l.probed(partSlot, rp, extent, now)
+	if partSlot.reread.active {
+		return l.afterReread(partSlot, rp, extent, now)
 	}
 	ok, err := m.identity.admit(!l.hot && len(rp.RecordBatches) > 0 && partSlot.sent.id.IsZero())
 	switch {
@@ -73,9 +73,9 @@ func (l *loop) verify(partSlot *slot, rp *kmsg.FetchResponseTopicPartition, exte
 	return ok
 }
 
-// probed handles the response to a check for a recreated topic. The check fetches a previously read batch again. probed
+// afterReread handles the response to a check for a recreated topic. The check fetches a previously read batch again. afterReread
 // returns true if the batches after that batch can be processed as a normal Fetch response.
-func (l *loop) probed(partSlot *slot, rp *kmsg.FetchResponseTopicPartition, extent route.LogOffsets, now time.Time) bool {
+func (l *loop) afterReread(partSlot *slot, rp *kmsg.FetchResponseTopicPartition, extent route.LogOffsets, now time.Time) bool {
 	part := partSlot.m
 	offset := partSlot.sent.at.Offset
 	partSlot.limit = l.limit(extent)
@@ -86,28 +86,28 @@ func (l *loop) probed(partSlot *slot, rp *kmsg.FetchResponseTopicPartition, exte
 		l.handleCorruption(partSlot, offset, codeCorrupt, err)
 		return false
 	case current != nil:
-		found = part.identity.inspect(partSlot.probe, current)
+		found = part.identity.inspect(partSlot.reread, current)
 		l.lastData = now
 	case extent.End > offset:
 		// The broker returned no batch for this partition. Either other partitions have filled the response, or
 		// compaction has removed all remaining records. The loop keeps fetching this offset until the broker returns a
 		// batch.
-		if extent.End >= partSlot.probe.position {
+		if extent.End >= partSlot.reread.position {
 			part.extent(l, extent)
 		}
 		return false
 	}
 
 	l.warm(partSlot, now)
-	result := part.identity.probed(partSlot.probe, found)
+	result := part.identity.afterReread(partSlot.reread, found)
 	switch {
 	case result == logRecreated:
 		l.report(partSlot, recreatedError())
-	case result == logUnchanged && extent.End >= partSlot.probe.position:
+	case result == logUnchanged && extent.End >= partSlot.reread.position:
 		part.recordSuccess()
 		partSlot.extent = extent
 		part.extent(l, extent)
-		return found == sameBatch && current.NextOffset() == partSlot.probe.position
+		return found == sameBatch && current.NextOffset() == partSlot.reread.position
 	case current == nil || result == logTruncated:
 		l.session.renew() // start a new fetch session, because the existing session omits unchanged partitions
 	}
@@ -139,7 +139,7 @@ func batchAt(records []byte, offset route.Offset) (batch.Batch, error) {
 func (r outOfRange) resolve(x route.LogOffsets, cause *route.PartitionError) *route.PartitionError {
 	id := r.m.identity
 	beyondEnd := r.at.Offset > x.End
-	if !r.probe.active {
+	if !r.reread.active {
 		if beyondEnd && id.beyondLogEnd() {
 			return nil
 		}
@@ -149,7 +149,7 @@ func (r outOfRange) resolve(x route.LogOffsets, cause *route.PartitionError) *ro
 	if beyondEnd {
 		found = aboveLogEnd
 	}
-	if id.probed(r.probe, found) == logRecreated {
+	if id.afterReread(r.reread, found) == logRecreated {
 		return recreatedError()
 	}
 	return nil

@@ -11,39 +11,39 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// claims stores the name of the owning worker in each checkpoint. The name is informational and does not fence other
+// workerNames stores the name of the owning worker in each checkpoint. The name is informational and does not fence other
 // workers; sequence numbers prevent duplicates. The updates are batched: one caller reads and writes the checkpoints
 // for all waiting callers.
-type claims struct {
+type workerNames struct {
 	store  offsets.Store
 	worker string
 	writer chan struct{} // a semaphore, held by the caller that writes the pending updates
 
 	mu      sync.Mutex
-	waiting []*claim // guarded by mu
+	waiting []*nameUpdate // guarded by mu
 }
 
-type claim struct {
+type nameUpdate struct {
 	partition route.Partition
 	done      chan struct{} // closed when err is set
 	err       error
 }
 
-func newClaims(store offsets.Store, worker string) *claims {
-	return &claims{store: store, worker: worker, writer: make(chan struct{}, 1)}
+func newWorkerNames(store offsets.Store, worker string) *workerNames {
+	return &workerNames{store: store, worker: worker, writer: make(chan struct{}, 1)}
 }
 
 const (
-	claimBase  = 50 * time.Millisecond
-	claimLimit = 2 * time.Second
+	storeNameBase  = 50 * time.Millisecond
+	storeNameLimit = 2 * time.Second
 )
 
-// claim records this worker as the owner in a partition's checkpoint, if the partition has one. It waits while the
+// record stores this worker as the writer in a partition's checkpoint, if the partition has one. It waits while the
 // store is unavailable.
-func (c *claims) claim(ctx context.Context, p route.Partition) error {
-	own := &claim{partition: p, done: make(chan struct{})}
+func (c *workerNames) record(ctx context.Context, p route.Partition) error {
+	own := &nameUpdate{partition: p, done: make(chan struct{})}
 	c.put(own)
-	pause := backoff.New(claimBase, claimLimit)
+	pause := backoff.New(storeNameBase, storeNameLimit)
 	for {
 		select {
 		case <-own.done:
@@ -60,7 +60,7 @@ func (c *claims) claim(ctx context.Context, p route.Partition) error {
 	}
 }
 
-func (c *claims) put(all ...*claim) {
+func (c *workerNames) put(all ...*nameUpdate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.waiting = append(c.waiting, all...)
@@ -68,7 +68,7 @@ func (c *claims) put(all ...*claim) {
 
 // serve writes all pending owner updates to the store. If the store is unavailable or ctx has ended, it queues the
 // updates again and returns false.
-func (c *claims) serve(ctx context.Context) bool {
+func (c *workerNames) serve(ctx context.Context) bool {
 	c.mu.Lock()
 	all := c.waiting
 	c.waiting = nil
@@ -94,7 +94,7 @@ func (c *claims) serve(ctx context.Context) bool {
 
 // write records this worker as the owner in the checkpoints of the partitions. It ignores errors that affect a single
 // checkpoint, because they are reported when that partition starts.
-func (c *claims) write(ctx context.Context, parts []route.Partition) error {
+func (c *workerNames) write(ctx context.Context, parts []route.Partition) error {
 	known, err := c.store.Load(ctx, parts)
 	if _, failed := errors.AsType[*offsets.StorageError](err); failed || errors.Is(err, offsets.ErrUnavailable) {
 		return err
@@ -119,7 +119,7 @@ func (c *claims) write(ctx context.Context, parts []route.Partition) error {
 // markInUse clears the Clean flag of the checkpoints, and stores this worker as their Writer and as one of their Owners.
 // It must succeed before the first batch is sent, so that after a crash the next owner knows that batches may have been
 // in flight, and so that a cutover fences this worker. A conflict is an error, because the checkpoint may be sealed.
-func (c *claims) markInUse(ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint) error {
+func (c *workerNames) markInUse(ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint) error {
 	var changed []offsets.Checkpoint
 	for _, at := range checkpoints {
 		at.Clean = false

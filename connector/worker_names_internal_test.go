@@ -30,19 +30,19 @@ func (s *betweenStore) Load(ctx context.Context, ps []route.Partition) (map[rout
 // Worker A records itself as a checkpoint's owner, but its write is delayed. Meanwhile worker B clears the checkpoint's
 // Clean flag. The delayed write must not set the flag again. Otherwise, after a crash of B, the next owner would
 // wrongly assume that no batches were in flight.
-func TestSlowClaimDoesNotRestoreCleanFlag(t *testing.T) {
+func TestSlowNameUpdateDoesNotRestoreCleanFlag(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
 	_, part := assignOne(t, c, func(at *offsets.Checkpoint) { at.Clean, at.Writer = true, "a" })
 	store := c.deps.Store
-	slow := newClaims(&betweenStore{store, func() {
-		require.NoError(t, c.starter.claims.claim(t.Context(), part.source))
+	slow := newWorkerNames(&betweenStore{store, func() {
+		require.NoError(t, c.starter.workerNames.record(t.Context(), part.source))
 		known, err := store.Load(t.Context(), []route.Partition{part.source})
 		require.NoError(t, err)
-		require.True(t, known[part.source].Clean, "a claim must not change Clean")
-		require.NoError(t, c.starter.claims.markInUse(t.Context(), known))
+		require.True(t, known[part.source].Clean, "storing the worker name must not change Clean")
+		require.NoError(t, c.starter.workerNames.markInUse(t.Context(), known))
 	}}, "b")
-	require.NoError(t, slow.claim(t.Context(), part.source))
+	require.NoError(t, slow.record(t.Context(), part.source))
 	known, err := store.Load(t.Context(), []route.Partition{part.source})
 	require.NoError(t, err)
 	require.False(t, known[part.source].Clean)

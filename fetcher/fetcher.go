@@ -8,9 +8,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// pair is one fetcher, which fetches a share of the partitions on one broker. It has two fetch loops: one for active
+// fetcher fetches a share of the partitions on one broker. It has two fetch loops: one for active
 // (hot) partitions and one for idle (cold) partitions.
-type pair struct {
+type fetcher struct {
 	f         *Fetchers
 	broker    int32
 	hot, cold *loop
@@ -18,15 +18,15 @@ type pair struct {
 	members   int // number of assigned partitions; accessed only by the router
 }
 
-func newPair(f *Fetchers, broker int32) *pair {
-	p := &pair{f: f, broker: broker}
+func newFetcher(f *Fetchers, broker int32) *fetcher {
+	p := &fetcher{f: f, broker: broker}
 	p.hot = newLoop(p, true)
 	p.cold = newLoop(p, false)
 	return p
 }
 
 // start runs both fetch loops until ctx ends or p.cancel is called. Fetchers.Run waits for them.
-func (p *pair) start(ctx context.Context) {
+func (p *fetcher) start(ctx context.Context) {
 	ctx, p.cancel = context.WithCancel(ctx)
 	p.f.running.Add(1)
 	p.f.wg.Go(func() {
@@ -89,7 +89,7 @@ func (b *mailbox) take() []message {
 
 func (l *loop) offered(m *member) { l.box.put(msgOffer, m) }
 func (l *loop) left(m *member)    { l.box.put(msgLeft, m) }
-func (l *loop) woke(m *member)    { l.pair.hot.box.put(msgWoke, m) }
+func (l *loop) woke(m *member)    { l.fetcher.hot.box.put(msgWoke, m) }
 
 // slot is a fetch loop's state for one partition. After the partition has left the loop, the slot is kept until the
 // partition has also been removed from the broker's fetch session.
@@ -101,7 +101,7 @@ type slot struct {
 	cooling bool    // the partition is about to move to the loop for idle partitions
 
 	generation uint32
-	probe      probe
+	reread     reread
 	want       entry // the partition's values for the next Fetch request
 	listed     bool  // the fetch session contains the partition, with the values in the sent field
 	sent       entry

@@ -8,18 +8,18 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Fingerprint tells source topics apart that have the same name and the same cluster ID. Kafka's container image gives
+// SourceIdentity tells source topics apart that have the same name and the same cluster ID. Kafka's container image gives
 // every cluster the same default ID.
 //
 // Neither field is enough alone. A topic gets another ID when it is recreated, and a cluster advertises other addresses
 // on another listener. A source therefore counts as another one only if both fields differ.
-type Fingerprint struct {
+type SourceIdentity struct {
 	TopicID route.TopicID `json:"topic_id,omitzero"` // zero if unknown, as before Kafka 2.8
 	Broker  string        `json:"broker,omitempty"`  // a checksum of the advertised address of one broker
 }
 
-func fingerprintOf(cluster *route.ClusterIdentity, topic string) Fingerprint {
-	found := Fingerprint{TopicID: cluster.Topics[topic]}
+func sourceIdentityOf(cluster *route.ClusterIdentity, topic string) SourceIdentity {
+	found := SourceIdentity{TopicID: cluster.Topics[topic]}
 	if len(cluster.Brokers) > 0 {
 		found.Broker = checksum(cluster.Brokers[0])
 	}
