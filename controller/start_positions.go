@@ -24,7 +24,7 @@ type startPositions struct {
 	owners       *topicOwners
 	predecessors *predecessors
 
-	firstSaved atomic.Bool // the result of the route's first discovery is already in the offset store
+	firstSaved atomic.Bool // the result of the route's first discovery is already in the checkpoint store
 }
 
 // saveFirstDiscovery stores the topics that the route's first discovery finds. The setting route.start applies only to
@@ -38,7 +38,7 @@ func (s *startPositions) saveFirstDiscovery(
 	}
 	stored, err := s.checkpoints.Route(ctx)
 	if err != nil {
-		return fmt.Errorf("read the result of the first topic discovery from the offset store: %w", err)
+		return fmt.Errorf("read the result of the first topic discovery from the checkpoint store: %w", err)
 	}
 	if stored.Discovered {
 		s.firstSaved.Store(true)
@@ -64,7 +64,7 @@ func (s *startPositions) saveFirstDiscovery(
 	}
 
 	if err := offsets.SaveFirstDiscovery(ctx, s.checkpoints, stored, first); err != nil {
-		return fmt.Errorf("save the result of the first topic discovery to the offset store "+
+		return fmt.Errorf("save the result of the first topic discovery to the checkpoint store "+
 			"(required before topics are added): %w", err)
 	}
 	s.firstSaved.Store(true)

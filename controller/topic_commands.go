@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// addedTopicTimeout limits how long an unreachable offset store delays a request to add a topic.
+// addedTopicTimeout limits how long an unreachable checkpoint store delays a request to add a topic.
 const addedTopicTimeout = 5 * time.Second
 
 // TopicCommands executes the admin commands that add, expand and remove topics.
