@@ -30,6 +30,8 @@ type Deps struct {
 	Fallback http.Handler
 	// Leadership, if set, names the process on which Fallback runs.
 	Leadership Leadership
+	// StartPage is the path to which GET / redirects a browser. The default is /ui/.
+	StartPage string
 
 	// Startup returns why the process has not finished starting. It returns "" from the moment at which the process has
 	// reached its clusters and joined its deployment. GET /startupz serves the result.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"embed"
 	"io"
 	"io/fs"
@@ -17,7 +18,7 @@ func staticOperations() []operation {
 			pattern: "GET /{$}",
 			scope:   scopeProcess,
 			access:  accessPublic,
-			handler: respondsWith(http.RedirectHandler("/ui/", http.StatusFound)),
+			handler: handler{serve: redirectToStartPage},
 		},
 		{
 			pattern: "GET /ui/",
@@ -34,12 +35,17 @@ func staticOperations() []operation {
 	}
 }
 
+func redirectToStartPage(ex *exchange, r *http.Request) error {
+	http.Redirect(ex.response, r, cmp.Or(ex.server.deps.StartPage, "/ui/"), http.StatusFound)
+	return nil
+}
+
 //go:embed web
 var web embed.FS
 
-// uiContentPolicy is the Content-Security-Policy of the web UI. It allows only same-origin resources and requests, and
+// UIContentPolicy is the Content-Security-Policy of the web UI. It allows only same-origin resources and requests, and
 // it forbids framing.
-const uiContentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+const UIContentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // ui serves the embedded web UI under /ui/. `make ui` builds the sources in ui/ into the directory web/, which is
@@ -51,7 +57,7 @@ func ui() http.Handler {
 	}
 	files := http.StripPrefix("/ui/", http.FileServerFS(pages))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Security-Policy", uiContentPolicy)
+		w.Header().Set("Content-Security-Policy", UIContentPolicy)
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		w.Header().Set("Cache-Control", "no-cache") // a cached UI from another release may not match this API
 		if r.URL.Path == "/ui/runbook.md" {

@@ -56,7 +56,7 @@ func TestUILoadsNoExternalResources(t *testing.T) {
 		name := strings.TrimSuffix(strings.TrimPrefix(path, "web/"), "index.html")
 		code, header, body := h.do(t, "GET", "/ui/"+name)
 		require.Equal(t, 200, code, name)
-		require.Equal(t, uiContentPolicy, header.Get("Content-Security-Policy"), name)
+		require.Equal(t, UIContentPolicy, header.Get("Content-Security-Policy"), name)
 		require.Equal(t, "nosniff", header.Get("X-Content-Type-Options"), name)
 		require.NotEmpty(t, body, name)
 		if strings.HasSuffix(path, ".html") || strings.HasSuffix(path, ".css") {

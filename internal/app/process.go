@@ -51,7 +51,8 @@ type Program struct {
 	ResetError error
 	// AdaptRoute completes the configuration of one route before the route is built.
 	AdaptRoute func(f *config.Route) error
-	// ProcessAPI and RouteAPI add uReplicator's REST API to the API servers of the process and of each route.
+	// ProcessAPI and RouteAPI add uReplicator's REST API to the API servers of the process and of each route. The demo
+	// adds its page with ProcessAPI.
 	ProcessAPI func(routes *Routes) api.Deps
 	RouteAPI   func(f *config.Route, r *Route) http.Handler
 }

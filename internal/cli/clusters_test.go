@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/cli/demo"
+	inmemory "github.com/causeway-mirror/causeway/internal/kafka/embedded"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 func embedded(t *testing.T, topics ...string) *kfake.Cluster {
 	t.Helper()
-	c, err := demo.NewCluster(t.Context(), kfake.NumBrokers(1))
+	c, err := inmemory.NewCluster(t.Context(), kfake.NumBrokers(1))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	for _, topic := range topics {

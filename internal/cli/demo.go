@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 func newDemo(stdout, stderr io.Writer) *cobra.Command {
@@ -23,14 +20,10 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Run a self-contained demo: two small clusters, a record generator and a mirror",
+		Short: "Try a failover and the return in the browser, with in-memory clusters and applications",
 		Args:  argsFromUsage,
 		RunE: action(func(ctx context.Context) error {
-			file := demoSettings(listen, &flags)
-			// Expected errors and the audit log would hide the steps.
-			if (cfg.Failover || cfg.Switch) && !flags.set.Changed("log-level") {
-				file.Log.Level = "off"
-			}
+			file := demoSettings(cfg, listen, &flags)
 			cfg.KeepRunning = cfg.Duration == 0 && isTerminal(stdout)
 			if err := errors.Join(validateRun(&file), cfg.Prepare()); err != nil {
 				return program.WithLogFormat(file.Log.Format, err)
@@ -49,22 +42,19 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 			return program.WithLogFormat(file.Log.Format, demo.Run(ctx, cfg, &file, demo.Console{
 				Log:    file.Log.Logger("causeway", logs),
 				Printf: screen.printf,
-				Progress: func(ctx context.Context, snapshot func() []status.Route) {
-					showProgress(ctx, screen, snapshot)
-				},
 			}))
 		}),
 	}
 
 	set := cmd.Flags()
 	set.StringVar(&listen, "listen", "127.0.0.1:8080", "`HOST:PORT` to serve the API, metrics and web UI on")
-	set.IntVar(&cfg.Rate, "rate", 2000, "records to generate per second")
+	set.IntVar(&cfg.Rate, "rate", 150, "records that the applications write per second, in total")
 	set.DurationVar(&cfg.Duration, "for", 0,
 		"stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")
 	set.StringVar(&cfg.Dir, "dir", "",
 		"directory `DIR` that stores cluster data and checkpoints between runs (default: memory and a temporary directory)")
 	set.BoolVar(&cfg.Failover, "failover", false,
-		"kill the source after --for (default 5s), fail over, "+
+		"stop the source after --for (default 5s), fail over, "+
 			"and exit with 0 if a consumer group has missed no mirrored record")
 	set.BoolVar(&cfg.Switch, "switch", false,
 		"move running clients to the target and back through a gateway, then keep running; --for starts after that")
@@ -72,19 +62,11 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 	return cmd
 }
 
-// demoSettings returns the settings of the demo's mirror. The addresses are placeholders until the clusters have started.
-func demoSettings(listen string, flags *settingFlags) config.File {
-	s := config.DefaultForRun()
-	s.Coordination.Backend = config.BackendLocal
-	s.SelectBackend()
-	s.Route.Source.Bootstrap, s.Route.Target.Bootstrap = []string{"127.0.0.1:1"}, []string{"127.0.0.1:2"}
-	for _, t := range demo.Topics() {
-		s.Route.Topics.Include = append(s.Route.Topics.Include, t.Name)
-	}
-	s.Route.Topics.DiscoverInterval = yamlconf.Duration(5 * time.Second)
-	s.Worker.CommitInterval = yamlconf.Duration(time.Second)
+// demoSettings returns the settings of the demo's mirror.
+func demoSettings(cfg demo.Config, listen string, flags *settingFlags) config.File {
+	s := cfg.Settings()
 	s.Server.Listen = listen
-	s.Log.Level = "warn"
+	s.Log.Level = "off"                                       // the expected errors of an outage would hide the steps
 	_ = applyKeyFlags(flags.set, s.Keys(), flags.keyFlags...) // only sizes can fail
 	return s
 }

@@ -34,7 +34,9 @@ causeway config validate:
   examples: causeway config validate --config causeway.yaml
 causeway demo:
   text: |
-    On a terminal and without `--for`, every demo serves the web UI until you interrupt it.
+    Three applications use the cluster sjc1, which is mirrored to dca1 with identical offsets. A panel beside the web UI leads
+    through an outage, a failover, a failback and the move back, and counts what each step does to the applications.
+    On a terminal and without `--for`, every demo serves the web UI until you interrupt it. Logging is off by default.
     `partitions reset` and `offsets import` do not work with the embedded clusters.
   examples: |
     causeway demo

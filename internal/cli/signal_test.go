@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/internal/cli/demo"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -92,11 +91,11 @@ func TestKilledUnderLoad(t *testing.T) {
 	const rate = 2000
 	source := embedded(t)
 	target := embedded(t)
-	for _, topic := range demo.Topics() {
+	for _, topic := range generatedTopics() {
 		require.NoError(t, source.CreateTopic(topic.Name, topic.Partitions, nil))
 	}
 	copied := func() (sum int64) {
-		for _, topic := range demo.Topics() {
+		for _, topic := range generatedTopics() {
 			for _, info := range target.PartitionInfos(topic.Name) {
 				sum += info.HighWatermark
 			}
@@ -104,7 +103,7 @@ func TestKilledUnderLoad(t *testing.T) {
 		return sum
 	}
 	p := launch(t, source.ListenAddrs()[0], target.ListenAddrs()[0])
-	g, err := demo.NewGenerator(source.ListenAddrs(), rate)
+	g, err := newGenerator(source.ListenAddrs(), rate)
 	require.NoError(t, err)
 	t.Cleanup(g.Close)
 	ctx, stop := context.WithCancel(t.Context())

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/causeway-mirror/causeway/internal/cli/demo"
+	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -121,7 +121,7 @@ func startTwoProcesses(t *testing.T) (liveDashboard, harness.API) {
 		{kfake.SeedTopics(4, "orders", "payments")},
 		{kfake.SeedTopics(1, "replies")},
 	} {
-		c, err := demo.NewCluster(t.Context(), append(topics, kfake.NumBrokers(1))...)
+		c, err := embedded.NewCluster(t.Context(), append(topics, kfake.NumBrokers(1))...)
 		require.NoError(t, err)
 		t.Cleanup(c.Close)
 		clusters[i] = c.ListenAddrs()[0]

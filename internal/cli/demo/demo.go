@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,26 +15,28 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/app"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 const (
-	embeddedBrokers = 3
-	// catchUpTimeout bounds the wait for the last records after the generator has stopped.
-	catchUpTimeout = time.Minute
-	// endlessRetention is the topic retention of a demo without a duration. It limits the memory of embedded clusters.
-	endlessRetention = 5 * time.Minute
+	// retentionBytes limits each partition, and thereby the memory of a demo without a duration. At the default rate, a
+	// partition reaches it after some hours. A retention time would delete records while the visitor reads a plan.
+	retentionBytes    = 16 << 20
+	retentionInterval = 30 * time.Second
 )
 
 // Config holds the flags of the demo.
 type Config struct {
-	Rate     int           // records per second
+	Rate     int           // records per second, of all applications together
 	Duration time.Duration // if 0, the demo runs until it is interrupted and does not compare the clusters
 	Dir      string        // stores cluster data and checkpoints; if empty, memory and a temporary directory are used
-	Failover bool          // kill the source after Duration, and move the clients to the target
+	Failover bool          // stop the source after Duration, and move the clients to the target
 	Switch   bool          // move running clients to the target and back; Duration starts after that
 	// KeepRunning makes a failover demo serve the web UI after its verdict, until it is interrupted.
 	KeepRunning bool
@@ -43,9 +46,8 @@ type Config struct {
 
 // Console is the output of the demo.
 type Console struct {
-	Log      hclog.Logger
-	Printf   func(format string, args ...any)                          // prints one line
-	Progress func(ctx context.Context, snapshot func() []status.Route) // shows the progress until ctx ends
+	Log    hclog.Logger
+	Printf func(format string, args ...any) // prints one line
 }
 
 // Prepare creates Dir and reports all invalid flags at once.
@@ -72,11 +74,40 @@ func (c Config) Prepare() error {
 	return errors.Join(errs...)
 }
 
-// Run runs a prepared demo. It sets the addresses of the clusters and the state directory in file.
-func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err error) {
-	if cfg.Failover || cfg.Switch {
-		cfg.prepareCutover(file)
+// workloads returns the applications of the demo.
+func (c Config) workloads() []workload {
+	all := []workload{
+		{producer: "checkout", topic: "orders", group: "billing"},
+		{producer: "cashier", topic: "payments", group: "accounting", transactional: true},
+		{producer: "website", topic: "clicks", group: "analytics"},
 	}
+	if c.Switch {
+		return all[:1]
+	}
+	return all
+}
+
+// Settings returns the settings of the demo's mirror. The addresses are placeholders until Run has started the clusters.
+func (c Config) Settings() config.File {
+	file := config.DefaultForRun()
+	file.Coordination.Backend = config.BackendLocal
+	file.SelectBackend()
+	file.Route.Source.Name = sjc1
+	file.Route.Source.Bootstrap = []string{"127.0.0.1:1"}
+	file.Route.Target.Name = dca1
+	file.Route.Target.Bootstrap = []string{"127.0.0.1:2"}
+	file.Route.PreserveOffsets = true
+	for _, w := range c.workloads() {
+		file.Route.Topics.Include = append(file.Route.Topics.Include, w.topic)
+		file.Route.Sync.Groups.Include = append(file.Route.Sync.Groups.Include, w.group)
+	}
+	file.Route.Sync.Groups.Interval = yamlconf.Duration(time.Second)
+	file.Worker.CommitInterval = yamlconf.Duration(time.Second)
+	return file
+}
+
+// Run runs a prepared demo. It sets the addresses of the clusters and the state directory in file, which is from Settings.
+func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err error) {
 	dir := cfg.Dir
 	if dir == "" {
 		dir, err = os.MkdirTemp("", "causeway-demo-")
@@ -85,55 +116,91 @@ func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err e
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
 	}
-
-	started, err := startEmbedded(context.WithoutCancel(ctx), cfg.Dir, cfg.Duration == 0 || cfg.Switch)
-	defer started.close()
-	if err != nil {
-		return err
-	}
 	file.Offsets.Dir = filepath.Join(dir, "state")
 	// The mirror's own error would name --state, which the demo lacks.
 	if err = os.MkdirAll(file.Offsets.Dir, 0o700); err != nil {
 		return config.InvalidValue("--dir", file.Offsets.Dir, err.Error())
 	}
-	file.Route.Source.Bootstrap, file.Route.Target.Bootstrap = started.addresses()
 
-	// The mirror keeps running after ctx is canceled, so that it can copy the remaining records.
+	// The clusters and the mirror stop after the applications, which stop when ctx ends.
 	mirroring, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if cfg.Duration == 0 {
-		stopRetention := inBackground(mirroring, started.applyRetention)
-		defer stopRetention()
-	}
 
-	play := func(running context.Context, p *app.Process) {
-		defer stop()
-		context.AfterFunc(running, cancel) // the demo ends if the mirror fails
-		out.Printf("clusters        SOURCE=%s TARGET=%s",
-			strings.Join(file.Route.Source.Bootstrap, ","), strings.Join(file.Route.Target.Bootstrap, ","))
-		out.Printf("API and UI      %s", p.ListenURL())
-		out.Printf("topics          %s", strings.Join(file.Route.Topics.Include, ", "))
-		if cfg.Failover {
-			err = cfg.playFailover(ctx, started, p.ListenURL(), out)
-		} else if cfg.Switch {
-			err = cfg.playSwitch(ctx, started, filepath.Join(dir, "gateway"), p.ListenURL(), out)
-		} else if r, found := p.Routes().Route(file.SectionRoute().RouteName().ID()); found {
-			err = cfg.playMirror(ctx, file, r.Mirror(), out)
+	source, err := startCluster(context.WithoutCancel(ctx), sjc1, cfg.Dir)
+	if err != nil {
+		return err
+	}
+	defer source.close()
+	target, err := startCluster(context.WithoutCancel(ctx), dca1, cfg.Dir)
+	if err != nil {
+		return err
+	}
+	defer target.close()
+	file.Route.Source.Bootstrap = source.bootstrap
+	file.Route.Target.Bootstrap = target.bootstrap
+
+	env := &environment{clusters: map[string]*cluster{sjc1: source, dca1: target}, out: out}
+	if err = cfg.addApplications(env); err != nil {
+		return err
+	}
+	defer inBackground(mirroring, func(ctx context.Context) {
+		for backoff.Sleep(ctx, retentionInterval) {
+			source.kafka.ApplyRetention()
+			target.kafka.ApplyRetention()
 		}
-	}
+	})()
 
-	mirrorErr := app.Run(mirroring, file, app.Program{
+	story := newStory(env)
+	mirror := app.Program{
 		Worker:      true,
 		Controller:  true,
 		ID:          file.WorkerID("causeway"),
 		Log:         out.Log,
 		OpenBackend: app.OpenState,
-		Started:     play,
 		ResetError:  errSharedEpoch,
-	})
+	}
+	if !cfg.Switch {
+		mirror.ProcessAPI = func(*app.Routes) api.Deps { return api.Deps{Fallback: story.handler(), StartPage: pagePath} }
+	}
+	mirror.Started = func(running context.Context, p *app.Process) {
+		defer stop()
+		context.AfterFunc(running, cancel) // the demo ends if the mirror fails
+		connection := client.New(client.Config{URL: p.ListenURL(), Token: func() (string, error) { return "", nil }}, out.Log)
+		defer connection.Close()
+		env.api = connection.ForRoute(route.DefaultName)
+
+		out.Printf("clusters        %s=%s %s=%s",
+			sjc1, strings.Join(source.bootstrap, ","), dca1, strings.Join(target.bootstrap, ","))
+		out.Printf("topics          %s", strings.Join(file.Route.Topics.Include, ", "))
+		out.Printf("API and UI      %s", p.ListenURL())
+		if cfg.Switch {
+			err = cfg.playSwitch(ctx, env, filepath.Join(dir, "gateway"), p.ListenURL())
+		} else {
+			err = cfg.playStory(ctx, story, file, p)
+		}
+	}
+	mirrorErr := app.Run(mirroring, file, mirror)
 	return errors.Join(err, mirrorErr)
+}
+
+// addApplications adds the applications to the environment, and creates their topics on sjc1. The mirror creates those on dca1.
+func (c Config) addApplications(env *environment) error {
+	configs := map[string]string{}
+	if c.Duration == 0 || c.Switch { // otherwise the comparison at the end needs all records
+		configs["retention.bytes"] = strconv.Itoa(retentionBytes)
+	}
+	run := time.Now().UnixMilli()
+	workloads := c.workloads()
+	rate := float64(c.Rate) / float64(len(workloads))
+	for _, w := range workloads {
+		if err := env.clusters[sjc1].createTopic(w.topic, configs); err != nil {
+			return err
+		}
+		env.applications = append(env.applications, &application{workload: w, run: run, rate: rate, log: env.out.Log})
+	}
+	return nil
 }
 
 // inBackground runs job until the returned function is called. That function waits for the job.
@@ -147,47 +214,47 @@ func inBackground(ctx context.Context, job func(context.Context)) (stop func()) 
 	}
 }
 
-// playMirror produces records. If the demo has a duration, it then compares the clusters.
-func (c Config) playMirror(ctx context.Context, f *config.File, route api.Mirror, out Console) error {
-	sent, err := c.generate(ctx, f, route, out)
-	if err != nil || c.Duration == 0 {
-		return err
+// playStory runs the applications until the demo ends.
+func (c Config) playStory(ctx context.Context, s *story, file *config.File, p *app.Process) error {
+	const invitation = "Open %s in a browser, and follow the steps. Press Ctrl-C to stop."
+	switch {
+	case c.Failover:
+		defer inBackground(ctx, func(ctx context.Context) { s.run(ctx, nil) })()
+		if err := playFailover(ctx, s, cmp.Or(c.Duration, sourceLifetime)); err != nil || !c.KeepRunning {
+			return err
+		}
+		s.out.Printf(invitation, p.ListenURL())
+		<-ctx.Done()
+		return nil
+	case c.Duration == 0:
+		s.out.Printf(invitation, p.ListenURL())
+		s.run(ctx, nil)
+		return nil
 	}
-	return c.compare(ctx, f, sent, out)
+
+	s.run(ctx, time.After(c.Duration))
+	if ctx.Err() != nil {
+		return errors.New("interrupted before the copy could be compared")
+	}
+	if hosted, found := p.Routes().Route(file.SectionRoute().RouteName().ID()); found {
+		if err := awaitCaughtUp(ctx, hosted.Mirror()); err != nil {
+			return err
+		}
+	}
+	return c.compare(ctx, file, int64(s.totals().Written), s.out)
 }
 
-// generate produces records for the demo's duration, waits until the target has them, and returns their number.
-func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, out Console) (int64, error) {
-	generator, err := NewGenerator(f.Route.Source.Bootstrap, c.Rate)
-	if err != nil {
-		return 0, err
-	}
-	defer generator.Close()
-	defer inBackground(ctx, func(ctx context.Context) {
-		out.Progress(ctx, func() []status.Route { return []status.Route{route.Status().Route} })
-	})()
-	if c.Duration == 0 {
-		return 0, generator.Run(ctx)
-	}
-
-	generating, stop := context.WithTimeout(ctx, c.Duration)
-	defer stop()
-	if err = generator.Run(generating); err != nil {
-		return 0, err
-	}
-	if ctx.Err() != nil {
-		return 0, errors.New("interrupted before the copy could be compared")
-	}
-
-	waiting, cancel := context.WithTimeout(ctx, catchUpTimeout)
+func awaitCaughtUp(ctx context.Context, mirror api.Mirror) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	switch lag, ok, err := route.WaitCaughtUp(waiting, "", 0); {
-	case err != nil:
-		return 0, fmt.Errorf("failed to wait for the mirror to catch up: %w", err)
-	case !ok:
-		return 0, fmt.Errorf("the mirror was still %d records behind after %s", lag, catchUpTimeout)
+	lag, caughtUp, err := mirror.WaitCaughtUp(ctx, "", 0)
+	if err != nil {
+		return fmt.Errorf("failed to wait for the mirror to catch up: %w", err)
 	}
-	return generator.Sent(), nil
+	if !caughtUp {
+		return fmt.Errorf("the mirror was still %d records behind after %s", lag, waitTimeout)
+	}
+	return nil
 }
 
 // compare reads both clusters with an independent client and prints the result.

@@ -1,4 +1,4 @@
-package demo
+package embedded
 
 import (
 	"testing"
@@ -7,11 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
+
+func TestMain(m *testing.M) { testkit.Main(m) }
 
 func TestEmbeddedClusterDescribesIdempotentProducers(t *testing.T) {
 	t.Parallel()
-	c, err := NewCluster(t.Context(), kfake.NumBrokers(embeddedBrokers), kfake.SeedTopics(1, "orders"))
+	c, err := NewCluster(t.Context(), kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	producer, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))

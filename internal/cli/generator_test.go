@@ -1,4 +1,4 @@
-package demo
+package cli
 
 import (
 	"bytes"
@@ -15,17 +15,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// Topic is a topic that the demo fills.
-type Topic struct {
+// generatedTopic is a topic that a generator fills.
+type generatedTopic struct {
 	Name       string
 	Partitions int32
 	codec      kgo.Opt
 }
 
-// Topics returns the demo's topics. They cover every compression codec, to show that batches are forwarded without
-// recompression.
-func Topics() []Topic {
-	return []Topic{
+// generatedTopics cover every compression codec.
+func generatedTopics() []generatedTopic {
+	return []generatedTopic{
 		{"clicks", 4, kgo.WithCompressor(smallBlockLZ4{})},
 		{"customers", 2, kgo.ProducerBatchCompression(kgo.GzipCompression())},
 		{"orders", 6, kgo.ProducerBatchCompression(kgo.ZstdCompression())},
@@ -53,21 +52,21 @@ func (smallBlockLZ4) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.CompressFl
 	return dst.Bytes(), kgo.CodecLz4
 }
 
-// Generator produces synthetic records to the demo's source cluster.
-type Generator struct {
+// generator produces synthetic records.
+type generator struct {
 	rate    int // records per second over all topics
 	clients []*kgo.Client
-	topics  []Topic
+	topics  []generatedTopic
 	random  *rand.Rand
 	sent    atomic.Int64
 	failure atomic.Pointer[error]
 }
 
-// NewGenerator returns a generator for the demo's Topics. The caller must call Close.
-func NewGenerator(bootstrap []string, perSecond int) (*Generator, error) {
-	g := &Generator{rate: perSecond, topics: Topics(), random: rand.New(rand.NewPCG(1, 2))}
+// newGenerator returns a generator for generatedTopics. The caller must call Close.
+func newGenerator(bootstrap []string, perSecond int) (*generator, error) {
+	g := &generator{rate: perSecond, topics: generatedTopics(), random: rand.New(rand.NewPCG(1, 2))}
 	for _, t := range g.topics {
-		client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ClientID("causeway-demo"),
+		client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ClientID("generator"),
 			kgo.DefaultProduceTopic(t.Name),
 			t.codec, kgo.ProducerLinger(20*time.Millisecond))
 		if err != nil {
@@ -80,17 +79,17 @@ func NewGenerator(bootstrap []string, perSecond int) (*Generator, error) {
 }
 
 // Sent returns the number of records that the brokers have acknowledged.
-func (g *Generator) Sent() int64 { return g.sent.Load() }
+func (g *generator) Sent() int64 { return g.sent.Load() }
 
 // Close closes the clients.
-func (g *Generator) Close() {
+func (g *generator) Close() {
 	for _, c := range g.clients {
 		c.Close()
 	}
 }
 
 // Run produces records until ctx ends, and then waits until all of them are acknowledged.
-func (g *Generator) Run(ctx context.Context) error {
+func (g *generator) Run(ctx context.Context) error {
 	const tick = 100 * time.Millisecond // each tick makes one batch for each partition
 	startTime := time.Now()
 	made := 0
@@ -111,12 +110,12 @@ func (g *Generator) Run(ctx context.Context) error {
 		}
 	}
 	if p := g.failure.Load(); p != nil {
-		return fmt.Errorf("failed to produce to the demo's source cluster: %w", *p)
+		return fmt.Errorf("failed to produce: %w", *p)
 	}
 	return nil
 }
 
-func (g *Generator) produce(ctx context.Context, n int) {
+func (g *generator) produce(ctx context.Context, n int) {
 	i := g.random.IntN(len(g.clients))
 	g.clients[i].Produce(ctx, g.record(n), func(_ *kgo.Record, err error) {
 		if err != nil {
@@ -129,7 +128,7 @@ func (g *Generator) produce(ctx context.Context, n int) {
 
 // record returns a random record. Some records have the edge cases that a mirror could get wrong: null keys, null or
 // empty values, repeated headers and null header values.
-func (g *Generator) record(n int) *kgo.Record {
+func (g *generator) record(n int) *kgo.Record {
 	id := g.random.IntN(5000)
 	rec := &kgo.Record{
 		Key: fmt.Appendf(nil, "id-%d", id),
