@@ -434,7 +434,8 @@ check("list consumer groups, and force one", MANY, "groups", async (page) => {
   await page.locator("tbody .badge.exact").first().waitFor();
 });
 
-check("the groups view says when group sync is off", DEMO, "groups", async (page) => {
+check("the groups view says when group sync is off", ROUTES, "", async (page) => {
+  await page.goto(ROUTES + "/ui/?route=sjc1-dca1#/groups");
   await see(page, /Consumer group sync is off/);
 });
 
@@ -669,8 +670,7 @@ async function screenshots(directory) {
     ["no-leader", LEADERLESS, "failover", {}],
     ["sign-in", ROUTES, "workers", { button: "Sign in…" }],
     ["viewer", PROXY, "workers", {}],
-    ["overview-dark", DEMO, "overview", { colorScheme: "dark" }],
-    ["overview", DEMO, "overview", {}], // last, so that the demo has history
+    ["overview-dark", DEMO, "overview", { colorScheme: "dark" }], // last, so that the demo has history
   ]) {
     await check("screenshot: " + name, site, hash, async (page) => {
       if (options.pairs) await showTopology(page, options.pairs);

@@ -18,6 +18,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 // TestWebUIInBrowser runs browser.mjs against several servers and reports each of its checks as a subtest.
 func TestWebUIInBrowser(t *testing.T) {
 	path := testkit.Browser(t)
+	t.Parallel()
 	modified := newFakeCluster(8, 6, true)
 	unhealthy := newFakeCluster(8, 6, true)
 	remote := newFakeCluster(1, 1, false)
@@ -48,6 +49,14 @@ func TestWebUIInBrowser(t *testing.T) {
 		name, failure, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		t.Run(name, func(t *testing.T) { require.Empty(t, strings.ReplaceAll(failure, "\\n", "\n")) })
 	}
+}
+
+// TestDemoInBrowser follows the steps of the demo, from the address that it prints.
+func TestDemoInBrowser(t *testing.T) {
+	path := testkit.Browser(t)
+	t.Parallel()
+	site := start(harness.NewProcess(t, "demo", "causeway", "demo"))
+	harness.BrowserScript(path, "demo.mjs", site).Run(t).OK(t)
 }
 
 // BenchmarkTopicsOfALargeCluster measures how fast the topic list loads with 2,000 topics and 20,000 partitions.

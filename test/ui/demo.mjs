@@ -36,7 +36,7 @@ try {
   await panel.getByText(/sjc1: offset ([\d,]+) dca1: offset \1 *$/).waitFor();
   await page.getByText("Healthy, mirroring").waitFor();
   if (pictures) await page.waitForTimeout(30_000); // the charts need some history
-  await screenshot("demo");
+  await screenshot("overview");
 
   await take("stop");
   await applications("stalled on sjc1");

@@ -20,7 +20,7 @@ try {
     await page.screenshot({ path: join(process.env.CAUSEWAY_PICTURES, name + ".png"), fullPage: true, clip: { x: 0, y: 0, width: 1280, height } });
   };
   await page.goto(process.argv[2] + "/ui/#/gateways");
-  for (const cluster of ["west", "east"]) {
+  for (const cluster of ["dca1", "sjc1"]) {
     await client("checkout").getByText("orders").waitFor();
     await screenshot("gateways", page.locator("footer"));
     await named("link", "Move the clients to " + cluster).click();

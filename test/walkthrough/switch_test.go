@@ -77,5 +77,5 @@ func TestSwitchDemoInBrowser(t *testing.T) {
 	browse(t, chromium, "switch.mjs", demo.API().URL)
 	demo.AwaitLog("switch 4:")
 	demo.Stop()
-	require.Regexp(t, `switch 4: .*east.*\n.* 0 lost\D+0 stored\D+missed 0\D+repeated 0`, demo.Log())
+	require.Regexp(t, `switch 4: .*sjc1.*\n.* 0 lost\D+0 stored\D+missed 0\D+repeated 0`, demo.Log())
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,12 +41,12 @@ type cluster struct {
 	mu       sync.Mutex
 	stopped  bool
 	accepted map[*acceptedConn]bool
-	dialed   map[string]bool // the local addresses of the demo's own connections
+	ofMirror map[string]bool // the client addresses of the mirror's connections
 }
 
 // startCluster starts a cluster that stores its data in dir, or in memory if dir is empty. The caller must close it.
 func startCluster(ctx context.Context, name, dir string) (*cluster, error) {
-	c := &cluster{name: name, accepted: map[*acceptedConn]bool{}, dialed: map[string]bool{}}
+	c := &cluster{name: name, accepted: map[*acceptedConn]bool{}, ofMirror: map[string]bool{}}
 	listen := func(network, address string) (net.Listener, error) {
 		listener, err := new(net.ListenConfig).Listen(ctx, network, address)
 		return brokerListener{Listener: listener, cluster: c}, err
@@ -77,20 +79,28 @@ func (c *cluster) createTopic(name string, configs map[string]string) error {
 
 // endpoint returns how the demo's own clients reach the cluster.
 func (c *cluster) endpoint() endpoint {
-	return endpoint{name: c.name, options: []kgo.Opt{kgo.SeedBrokers(c.bootstrap...), kgo.Dialer(c.dial)}}
+	return endpoint{name: c.name, options: []kgo.Opt{kgo.SeedBrokers(c.bootstrap...)}}
 }
 
-func (c *cluster) dial(ctx context.Context, network, address string) (net.Conn, error) {
+// dialForMirror opens a connection of the mirror to any address. If the cluster is stopped, it refuses the connection, as
+// the host of a dead broker does. The mirror would report a reset connection as a possible TLS mismatch.
+func (c *cluster) dialForMirror(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
-	if err != nil {
-		return nil, fmt.Errorf("failed to connect to %s: %w", c.name, err)
+	if !slices.Contains(c.bootstrap, address) {
+		return conn, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.stopped {
-		c.dialed[conn.LocalAddr().String()] = true
+	if c.stopped {
+		if err == nil {
+			reset(conn)
+		}
+		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	}
-	return conn, nil
+	if err == nil {
+		c.ofMirror[conn.LocalAddr().String()] = true
+	}
+	return conn, err
 }
 
 func (c *cluster) isRunning() bool {
@@ -99,13 +109,13 @@ func (c *cluster) isRunning() bool {
 	return !c.stopped
 }
 
-// disconnectMirror accepts no more connections, and closes all but those of the demo's own clients.
+// disconnectMirror accepts no more connections, and closes those of the mirror.
 func (c *cluster) disconnectMirror() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopped = true
 	for conn := range c.accepted {
-		if !c.dialed[conn.RemoteAddr().String()] {
+		if c.ofMirror[conn.RemoteAddr().String()] {
 			reset(conn.Conn)
 		}
 	}
@@ -141,10 +151,10 @@ func (c *cluster) forget(conn *acceptedConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.accepted, conn)
-	delete(c.dialed, conn.RemoteAddr().String())
+	delete(c.ofMirror, conn.RemoteAddr().String())
 }
 
-// reset closes a connection with a TCP reset, as the host of a dead broker does.
+// reset closes a connection with a TCP reset.
 func reset(conn net.Conn) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // fails only if the connection is closed

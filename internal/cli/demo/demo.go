@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
@@ -181,7 +182,9 @@ func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err e
 			err = cfg.playStory(ctx, story, file, p)
 		}
 	}
-	mirrorErr := app.Run(mirroring, file, mirror)
+	host := program.HostOf(ctx)
+	host.Dial = source.dialForMirror
+	mirrorErr := app.Run(program.WithHost(mirroring, host), file, mirror)
 	return errors.Join(err, mirrorErr)
 }
 
@@ -219,7 +222,7 @@ func (c Config) playStory(ctx context.Context, s *story, file *config.File, p *a
 	const invitation = "Open %s in a browser, and follow the steps. Press Ctrl-C to stop."
 	switch {
 	case c.Failover:
-		defer inBackground(ctx, func(ctx context.Context) { s.run(ctx, nil) })()
+		defer inBackground(ctx, func(ctx context.Context) { s.run(ctx, 0) })()
 		if err := playFailover(ctx, s, cmp.Or(c.Duration, sourceLifetime)); err != nil || !c.KeepRunning {
 			return err
 		}
@@ -228,11 +231,11 @@ func (c Config) playStory(ctx context.Context, s *story, file *config.File, p *a
 		return nil
 	case c.Duration == 0:
 		s.out.Printf(invitation, p.ListenURL())
-		s.run(ctx, nil)
+		s.run(ctx, 0)
 		return nil
 	}
 
-	s.run(ctx, time.After(c.Duration))
+	s.run(ctx, c.Duration)
 	if ctx.Err() != nil {
 		return errors.New("interrupted before the copy could be compared")
 	}

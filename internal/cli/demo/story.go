@@ -31,6 +31,11 @@ const (
 	StepReturn   Step = "return"   // promote sjc1, and reverse
 )
 
+func (s Step) successor() Step {
+	order := []Step{StepStop, StepFailover, StepStart, StepFailback, StepReturn, StepStop}
+	return order[slices.Index(order, s)+1]
+}
+
 // State is the response of GET /demo/state.
 type State struct {
 	Next Step `json:"next"`
@@ -47,7 +52,7 @@ type State struct {
 type Result struct {
 	Counts
 
-	Summary string `json:"summary"` // one or two sentences
+	Summary string `json:"summary"` // such as "Running on dca1: 12 repeated, 0 missed."
 }
 
 // ApplicationState describes one application. Its counts are totals since the start of the demo.
@@ -150,9 +155,10 @@ type story struct {
 
 	// Only the goroutine of run uses these fields.
 	placed  []*placedApplication
-	synced  bool   // every group has had its offsets on the standby
-	taken   Step   // the latest step that has ended
-	takenAt Counts // the totals at that time
+	running *cutover.Plan // nil if no cutover runs
+	synced  bool          // every group has had its offsets on the standby
+	taken   Step          // the latest step that has ended, or "" if the visitor has left the path
+	takenAt Counts        // the totals at that time
 
 	outage sync.Mutex // held while sjc1 stops or starts
 
@@ -189,17 +195,21 @@ func (s *story) startSource() {
 	s.clusters[sjc1].start()
 }
 
-// run runs the applications until ctx ends, and then kills them. If finish fires earlier, it stops them cleanly.
-func (s *story) run(ctx context.Context, finish <-chan time.Time) {
+// run runs the applications until ctx ends, and then kills them. With a limit, it stops them cleanly after they have
+// run for that long.
+func (s *story) run(ctx context.Context, limit time.Duration) {
 	defer inBackground(ctx, s.takeSamples)()
 	defer func() {
 		for _, a := range s.placed {
 			a.stop()
 		}
 	}()
+	var finish <-chan time.Time
 	for ctx.Err() == nil {
-		if err := s.update(ctx); err != nil && ctx.Err() == nil {
+		if err := s.update(ctx); err != nil {
 			s.out.Log.Debug("failed to update the demo; retrying", "error", err)
+		} else if limit > 0 && finish == nil {
+			finish = time.After(limit)
 		}
 		select {
 		case <-finish:
@@ -216,32 +226,44 @@ func (s *story) update(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("failed to list the cutovers: %w", err)
 	}
-	var running *cutover.Plan
-	for i := range plans {
-		if plans[i].State == planstate.Running {
-			running = &plans[i]
-		}
-		for _, a := range s.placed {
-			a.apply(&plans[i], s.clusters)
-		}
-	}
+	s.observe(plans)
 
 	next := s.nextStep()
 	if previous := s.current().Next; next != previous {
-		s.taken = previous
+		s.taken = ""
+		if next == previous.successor() { // otherwise the visitor has done something else
+			s.taken = previous
+		}
 		s.takenAt = s.totals()
 	}
 	for _, a := range s.placed {
 		// A promote waits until the applications have stopped.
-		if running != nil && running.Kind == cutover.Promote && slices.Contains(running.Topics, a.topic) {
+		if s.running != nil && s.running.Kind == cutover.Promote && slices.Contains(s.running.Topics, a.topic) {
 			a.stop()
 		} else if placeErr := a.place(ctx); placeErr != nil {
 			err = placeErr
 		}
 	}
 	s.synced = s.synced || s.groupsAreSynced(ctx)
-	s.publish(next, running)
+	s.publish(next)
 	return err
+}
+
+// observe applies a list of cutovers. While a direction starts or is removed, the list can lack that direction's plans. A
+// plan therefore counts as running until it is listed with another state. Otherwise the applications would start again on
+// the cluster that a promote has just left, and their records would be stranded.
+func (s *story) observe(plans []cutover.Plan) {
+	for i := range plans {
+		plan := &plans[i]
+		if plan.State == planstate.Running {
+			s.running = plan
+		} else if s.running != nil && s.running.ID == plan.ID {
+			s.running = nil
+		}
+		for _, a := range s.placed {
+			a.apply(plan, s.clusters)
+		}
+	}
 }
 
 func (s *story) nextStep() Step {
@@ -263,14 +285,14 @@ func (s *story) nextStep() Step {
 	}
 }
 
-func (s *story) publish(next Step, running *cutover.Plan) {
+func (s *story) publish(next Step) {
 	var applications []ApplicationState
 	for _, a := range s.placed {
 		applications = append(applications, a.state())
 	}
 	var waiting string
-	if running != nil {
-		waiting = fmt.Sprintf("The %s is running.", running.Kind)
+	if s.running != nil {
+		waiting = fmt.Sprintf("The %s is running.", s.running.Kind)
 	} else if next == StepStop && !s.synced {
 		waiting = "The mirror is syncing the consumer groups."
 	}
@@ -278,10 +300,10 @@ func (s *story) publish(next Step, running *cutover.Plan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	results := map[Step]Result{}
-	if s.taken != StepStop { // the outage begins a new round
+	if s.taken != StepStop && s.taken != "" { // the outage begins a new round
 		maps.Copy(results, s.state.Results)
 	}
-	if _, known := s.state.Results[s.taken]; known && running != nil {
+	if _, known := s.state.Results[s.taken]; known && s.running != nil {
 		results[s.taken] = s.state.Results[s.taken] // the effects of the running cutover belong to the next step
 	} else if s.taken != "" {
 		results[s.taken] = resultOf(applications, s.takenAt)
@@ -306,15 +328,15 @@ func resultOf(applications []ApplicationState, before Counts) (result Result) {
 	result.add(before, -1)
 	slices.Sort(places)
 
-	effects := "Nothing repeated, missed or stranded."
-	if result.Repeated > 0 || result.Missed > 0 || result.Stranded > 0 {
-		effects = fmt.Sprintf("%s repeated, %s missed, %s stranded.",
-			human.Plural(result.Repeated, "record"), human.Count(max(result.Missed, 0)), human.Count(max(result.Stranded, 0)))
+	where := strings.Join(slices.Compact(places), " or ")
+	summary := strings.ToUpper(where[:1]) + where[1:]
+	if !strings.HasPrefix(where, "stalled") {
+		summary += fmt.Sprintf(": %s repeated, %s missed", human.Count(result.Repeated), human.Count(result.Missed))
 	}
-	result.Summary = "The applications are " + strings.Join(slices.Compact(places), " or ") + "."
-	if result.Written > 0 && !slices.Contains(places, "stalled on "+sjc1) {
-		result.Summary += " " + effects
+	if result.Stranded > 0 {
+		summary += fmt.Sprintf(", %s stranded", human.Count(result.Stranded))
 	}
+	result.Summary = summary + "."
 	return result
 }
 

@@ -13,6 +13,8 @@ function element(name, className, ...children) {
 }
 
 function showSteps({ next, waiting, results }) {
+  const repeats = next === "stop" && Boolean(results?.return);
+  panel.classList.toggle("repeats", repeats);
   for (const item of panel.querySelectorAll("li")) {
     const { step } = item.dataset;
     item.ariaCurrent = step === next ? "step" : null;
@@ -21,8 +23,7 @@ function showSteps({ next, waiting, results }) {
   for (const button of panel.querySelectorAll("button")) {
     button.disabled = posting || waiting !== "";
     button.dataset.label ??= button.textContent;
-    const again = button.dataset.post === "stop" && results?.return;
-    const label = (button.matches(".main") && waiting) || button.dataset.label + (again ? " again" : "");
+    const label = (button.matches(".main") && waiting) || button.dataset.label + (repeats ? " again" : "");
     if (button.textContent !== label) button.textContent = label; // replacing the text can lose a click
   }
 }
@@ -31,8 +32,9 @@ function showApplications(applications) {
   const table = document.getElementById("demo-applications");
   const bodies = applications.map((a) => {
     const badge = element("span", "badge " + levels[a.status], `${a.status} on ${a.cluster}`);
-    const title = element("th", "", badge, element("b", "", a.topic), ` → ${a.group}`);
+    const title = element("th", "", badge, `${a.producer} → `, element("b", "", a.topic), ` → ${a.group}`);
     title.colSpan = 5;
+    title.title = "producer → topic → consumer group";
     const totals = [a.written, a.read].map((n) => element("td", "", count(n)));
     const effects = [a.repeated, a.missed, a.stranded].map((n) => element("td", n > 0 ? "notable" : "", count(n)));
     return element("tbody", "", element("tr", "", title), element("tr", "", ...totals, ...effects));
@@ -70,13 +72,15 @@ async function post(path) {
   posting = false;
 }
 
-// Opens the web UI's Failover page, and submits its form. That shows a dry run, which the visitor must confirm.
-async function plan(action) {
+// Opens the web UI's Failover page, and submits its form. That shows a dry run, which the visitor must confirm. The
+// form takes its destination from the direction that the web UI shows, which is out of date just after a cutover.
+async function plan({ action, source = "" }) {
   location.hash = "#/failover?action=" + action;
   while (location.hash.endsWith("=" + action)) {
     await new Promise((resolve) => setTimeout(resolve, 200)); // the web UI closes its dialogs after a navigation
     const select = document.querySelector("#app form select");
-    if (select?.checkVisibility()) {
+    const direction = document.querySelector("#app span.route")?.textContent ?? "";
+    if (select?.checkVisibility() && direction.startsWith(source)) {
       select.value = action; // the visitor may have chosen another action on this page
       select.dispatchEvent(new Event("input"));
       setTimeout(() => select.form.requestSubmit());
@@ -87,7 +91,7 @@ async function plan(action) {
 
 panel.addEventListener("click", ({ target: { dataset } }) => {
   if (dataset.post) post(dataset.post);
-  if (dataset.action) plan(dataset.action);
+  if (dataset.action) plan(dataset);
 });
 
 for (;;) {
