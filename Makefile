@@ -52,7 +52,7 @@ $(UI)/node_modules: $(UI)/package-lock.json
 	@touch $(UI)/node_modules
 
 demo: PROGRAMS = cmd/causeway
-demo: build ## mirror between two embedded clusters and print the web UI address (Ctrl-C to stop)
+demo: build ## try a failover and the return in the browser, with in-memory clusters (Ctrl-C to stop)
 	bin/causeway demo
 
 trial: build ## build the programs, and the in-memory cluster that the tutorials use

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -67,7 +66,6 @@ type application struct {
 
 	run    int64   // see payload.Run
 	rate   float64 // records per second
-	log    hclog.Logger
 	ledger ledger
 }
 
@@ -77,8 +75,9 @@ type instance struct {
 	clients      sync.WaitGroup
 }
 
-// start runs the producer and the consumer until ctx ends or the instance is stopped. A client that fails is restarted.
-func (a *application) start(ctx context.Context, at endpoint) *instance {
+// start runs the producer and the consumer until ctx ends or the instance is stopped. If a client fails, start
+// passes its error to failed, and restarts it.
+func (a *application) start(ctx context.Context, at endpoint, failed func(error)) *instance {
 	alive, kill := context.WithCancel(ctx)
 	working, finish := context.WithCancel(alive)
 	started := &instance{finish: finish, kill: kill}
@@ -86,7 +85,7 @@ func (a *application) start(ctx context.Context, at endpoint) *instance {
 		started.clients.Go(func() {
 			for working.Err() == nil {
 				if err := client(alive, working, at); err != nil && alive.Err() == nil {
-					a.log.Warn("a client of the demo failed; restarting it", "topic", a.topic, "error", err)
+					failed(fmt.Errorf("a client of topic %s: %w", a.topic, err))
 				}
 				backoff.Sleep(working, produceInterval)
 			}
@@ -162,7 +161,9 @@ func (a *application) numberOf(record *kgo.Record) (int, bool) {
 }
 
 // send writes a batch. If the application is transactional, the batch is one transaction with the given end.
-func (a *application) send(ctx context.Context, client *kgo.Client, batch []*kgo.Record, end kgo.TransactionEndTry) error {
+func (a *application) send(
+	ctx context.Context, client *kgo.Client, batch []*kgo.Record, end kgo.TransactionEndTry,
+) error {
 	if a.transactional {
 		if err := client.BeginTransaction(); err != nil {
 			return fmt.Errorf("failed to begin a transaction: %w", err)

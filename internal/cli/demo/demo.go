@@ -27,7 +27,7 @@ import (
 
 const (
 	// retentionBytes limits each partition, and thereby the memory of a demo without a duration. At the default rate, a
-	// partition reaches it after some hours. A retention time would delete records while the visitor reads a plan.
+	// partition reaches it after some hours.
 	retentionBytes    = 16 << 20
 	retentionInterval = 30 * time.Second
 )
@@ -103,11 +103,13 @@ func (c Config) Settings() config.File {
 		file.Route.Sync.Groups.Include = append(file.Route.Sync.Groups.Include, w.group)
 	}
 	file.Route.Sync.Groups.Interval = yamlconf.Duration(time.Second)
+	// franz-go commits its member ID as metadata, which counts as state once that member has left.
+	file.Route.Readiness.Ignore = []string{"application_state"}
 	file.Worker.CommitInterval = yamlconf.Duration(time.Second)
 	return file
 }
 
-// Run runs a prepared demo. It sets the addresses of the clusters and the state directory in file, which is from Settings.
+// Run runs a prepared demo. file is from Settings; Run sets its cluster addresses and its state directory.
 func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err error) {
 	dir := cfg.Dir
 	if dir == "" {
@@ -146,14 +148,17 @@ func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err e
 	if err = cfg.addApplications(env); err != nil {
 		return err
 	}
+	story := newStory(env)
 	defer inBackground(mirroring, func(ctx context.Context) {
 		for backoff.Sleep(ctx, retentionInterval) {
-			source.kafka.ApplyRetention()
-			target.kafka.ApplyRetention()
+			// Between a failover and the return, deleted records would add risks to the plans, or outdate them.
+			if story.current().Next == StepStop {
+				source.kafka.ApplyRetention()
+				target.kafka.ApplyRetention()
+			}
 		}
 	})()
 
-	story := newStory(env)
 	mirror := app.Program{
 		Worker:      true,
 		Controller:  true,
@@ -168,7 +173,8 @@ func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err e
 	mirror.Started = func(running context.Context, p *app.Process) {
 		defer stop()
 		context.AfterFunc(running, cancel) // the demo ends if the mirror fails
-		connection := client.New(client.Config{URL: p.ListenURL(), Token: func() (string, error) { return "", nil }}, out.Log)
+		noToken := func() (string, error) { return "", nil }
+		connection := client.New(client.Config{URL: p.ListenURL(), Token: noToken}, out.Log)
 		defer connection.Close()
 		env.api = connection.ForRoute(route.DefaultName)
 
@@ -201,7 +207,7 @@ func (c Config) addApplications(env *environment) error {
 		if err := env.clusters[sjc1].createTopic(w.topic, configs); err != nil {
 			return err
 		}
-		env.applications = append(env.applications, &application{workload: w, run: run, rate: rate, log: env.out.Log})
+		env.applications = append(env.applications, &application{workload: w, run: run, rate: rate})
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -113,7 +115,7 @@ func (a *placedApplication) stop() {
 }
 
 // place makes the application run on its active cluster. Before it starts there, it looks for stranded records.
-func (a *placedApplication) place(ctx context.Context) error {
+func (a *placedApplication) place(ctx context.Context, log hclog.Logger) error {
 	if a.instance != nil && a.startedOn == a.cluster {
 		return nil
 	}
@@ -124,7 +126,9 @@ func (a *placedApplication) place(ctx context.Context) error {
 	if err := a.audit(ctx, a.cluster.endpoint()); err != nil {
 		return err
 	}
-	a.instance = a.start(ctx, a.cluster.endpoint())
+	a.instance = a.start(ctx, a.cluster.endpoint(), func(err error) {
+		log.Warn("a client of the demo failed; restarting it", "error", err)
+	})
 	a.startedOn = a.cluster
 	a.startedAt = time.Now()
 	return nil
@@ -240,7 +244,7 @@ func (s *story) update(ctx context.Context) error {
 		// A promote waits until the applications have stopped.
 		if s.running != nil && s.running.Kind == cutover.Promote && slices.Contains(s.running.Topics, a.topic) {
 			a.stop()
-		} else if placeErr := a.place(ctx); placeErr != nil {
+		} else if placeErr := a.place(ctx, s.out.Log); placeErr != nil {
 			err = placeErr
 		}
 	}
@@ -329,9 +333,10 @@ func resultOf(applications []ApplicationState, before Counts) (result Result) {
 	slices.Sort(places)
 
 	where := strings.Join(slices.Compact(places), " or ")
-	summary := strings.ToUpper(where[:1]) + where[1:]
-	if !strings.HasPrefix(where, "stalled") {
-		summary += fmt.Sprintf(": %s repeated, %s missed", human.Count(result.Repeated), human.Count(result.Missed))
+	summary := "The applications are " + where
+	if rest, running := strings.CutPrefix(where, "running"); running {
+		summary = fmt.Sprintf("Running%s: %s repeated, %s missed",
+			rest, human.Count(result.Repeated), human.Count(result.Missed))
 	}
 	if result.Stranded > 0 {
 		summary += fmt.Sprintf(", %s stranded", human.Count(result.Stranded))

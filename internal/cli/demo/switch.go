@@ -54,7 +54,7 @@ func (c Config) playSwitch(parent context.Context, env *environment, stateDir, a
 	env.out.Printf("gateway         %s", scenario.gateway.Address)
 	application := env.applications[0]
 	gateway := endpoint{name: "the gateway", options: []kgo.Opt{kgo.SeedBrokers(scenario.gateway.Address)}}
-	defer application.start(ctx, gateway).stop(0)
+	defer application.start(ctx, gateway, fail).stop(0)
 	env.out.Printf("1. A producer writes %s records/s through the gateway, "+
 		"and the consumer group %s reads them. Neither is restarted.",
 		human.Count(c.Rate), application.group)
