@@ -15,7 +15,7 @@
 // TestOutcomesHoldForEachLibrary runs only with CAUSEWAY_LONG=1. It moves the clients of eight libraries from Kafka 3.9 to
 // Kafka 4 and back, and then fails over. Each client has its own SCRAM user with minimal ACLs. The test fails if something
 // happens to a client that its outcome in the dry run does not permit, or if the outcome is needlessly bad. It also accepts
-// -clients. This command writes its results to docs/guides/client-switch.md:
+// -clients. This command writes its results to docs/development/client-libraries.md:
 //
 //	CAUSEWAY_LONG=1 go test ./test/gateway -v -run OutcomesHold -timeout 30m -write
 //

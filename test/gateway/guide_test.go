@@ -15,10 +15,10 @@ import (
 	st "github.com/causeway-mirror/causeway/test/switchtest"
 )
 
-var writeGuide = flag.Bool("write", false, "write the results of TestOutcomesHoldForEachLibrary to the guide")
+var writeGuide = flag.Bool("write", false, "write the results of TestOutcomesHoldForEachLibrary to their document")
 
 const (
-	guidePath    = "../../docs/guides/client-switch.md"
+	resultsPath  = "../../docs/development/client-libraries.md"
 	resultsStart = "<!-- results of test/gateway -->\n"
 	resultsEnd   = "<!-- end of the results -->\n"
 )
@@ -77,10 +77,10 @@ func resultCell(results []clientResult, kind string) string {
 
 func writeResults(t *testing.T, table string) {
 	t.Helper()
-	guide, err := os.ReadFile(guidePath)
+	page, err := os.ReadFile(resultsPath)
 	require.NoError(t, err)
-	before, rest, _ := strings.Cut(string(guide), resultsStart)
+	before, rest, _ := strings.Cut(string(page), resultsStart)
 	_, after, found := strings.Cut(rest, resultsEnd)
-	require.True(t, found, "%s lacks the comments around the results", guidePath)
-	require.NoError(t, os.WriteFile(guidePath, []byte(before+resultsStart+table+resultsEnd+after), 0o600))
+	require.True(t, found, "%s lacks the comments around the results", resultsPath)
+	require.NoError(t, os.WriteFile(resultsPath, []byte(before+resultsStart+table+resultsEnd+after), 0o600))
 }

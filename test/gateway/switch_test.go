@@ -355,7 +355,7 @@ func (s *site) leaveStaticSessions() {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{eventsTopic, paymentsTopic}}
 	for _, c := range named(s.running, "static") {
 		// UNKNOWN_MEMBER_ID makes librdkafka clear its member ID. If it then sends a commit that it has deferred during the
-		// outage, the earlier session fences it. docs/guides/client-switch.md states that limit.
+		// outage, the earlier session fences it. docs/concepts/limits.md states that limit.
 		if strings.HasPrefix(c.Name, "librdkafka") {
 			continue
 		}

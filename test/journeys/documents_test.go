@@ -70,7 +70,7 @@ func (e *excerpts) render(block string) string {
 	var text strings.Builder
 	shownOutputs := prompt.Split(block, -1)[1:]
 	for i, match := range prompt.FindAllStringSubmatch(block, -1) {
-		output := e.outputOf(match[1])
+		output := e.outputOf(strings.TrimPrefix(match[1], "bin/")) // the README runs the program from a clone
 		if sameWords(withPlaceholders(shownOutputs[i]), withPlaceholders(output)) {
 			output = shownOutputs[i]
 		}

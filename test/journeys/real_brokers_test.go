@@ -33,7 +33,7 @@ func TestReadmeMirrorAndFailoverOnRealBrokers(t *testing.T) {
 	readme.Run(readme.Block("verify")...)
 	b.AwaitCommitted(group, topic, 0, 1)
 
-	failover := readme.Block("failover")
+	dryRun := readme.Block("dry-run")[0]
 	awaitDryRun := func(line string, refusedAsReachable bool) { // the processes take a moment to notice a change of the source
 		testkit.Await(t, func() error {
 			result := readme.Try(line)
@@ -43,12 +43,12 @@ func TestReadmeMirrorAndFailoverOnRealBrokers(t *testing.T) {
 			return result.Err()
 		})
 	}
-	awaitDryRun(failover[0].Line, true)
+	awaitDryRun(dryRun.Line, true)
 	link := source.Broker(0).Proxy()
 	link.Refuse()
 	a.Produce(topic, "stranded")
-	awaitDryRun(failover[0].Line, false)
-	readme.Run(failover[1])
+	awaitDryRun(dryRun.Line, false)
+	readme.Run(dryRun.Replace("--dry-run", "--yes"))
 	require.Equal(t, []string{"read", "unread"}, b.Values(topic))
 	require.EqualValues(t, 1, b.Committed(group, topic, 0))
 
@@ -56,7 +56,7 @@ func TestReadmeMirrorAndFailoverOnRealBrokers(t *testing.T) {
 	require.NoError(t, link.Heal())
 	_, failback, _ := strings.Cut(readme.Text, "`causeway failback ")
 	failback, _, _ = strings.Cut(failback, "`")
-	testkit.Await(t, func() error { return readme.Try("causeway failback --dry-run --accept stranded_records").Err() })
+	testkit.Await(t, func() error { return readme.Try("causeway failback --dry-run").Err() })
 	readme.Try("causeway failback --yes " + failback).OK(t)
 	a.AwaitValues(topic, []string{"read", "unread", "stranded", "new"})
 	require.Equal(t, 1, strings.Count(readme.ReadFile("stranded.jsonl"), "\n"))

@@ -67,51 +67,66 @@ func (s *twoSites) requireEqualTopics(t *testing.T) {
 	s.sjc1.RequireCopy(t, s.dca1, s.topic, s.topic, 1)
 }
 
+// The guide shows the output of its promotes from a journey. This test runs the first wave on real brokers.
 func TestPlannedMigrationGuide(t *testing.T) {
 	t.Parallel()
-	s := newTwoSites(t, "guides/planned-migration.md", "orders")
+	s := newTwoSites(t, "guides/planned-migration.md", "orders", ", users]", "]", ", signup]", "]")
 	s.sjc1.CreateTopic(t, s.topic, 1, nil)
 	s.produce(t, s.sjc1, 100)
 	s.sjc1.CommitOffset(t, s.group, s.topic, 40)
-	s.step("check")
-	s.start("mirror", s.Block("start")[0])
+	start := s.Block("start")
+	s.Run(start[0])
+	mirror := s.start("mirror", start[1])
 	s.step("verify")
-	s.step("plan")
 	s.produce(t, s.sjc1, 20)
 	s.sjc1.CommitOffset(t, s.group, s.topic, 110)
-	s.step("promote")
+	s.Run(command("causeway promote --reverse --to dca1 --topics orders --report promote.json --yes"))
 	require.Contains(t, s.ReadFile("promote.json"), `"target_offset": 120`)
 	require.EqualValues(t, 110, s.committed(t, s.dca1))
 
 	s.produce(t, s.dca1, 30)
 	s.dca1.CommitOffset(t, s.group, s.topic, 140)
-	s.step("final")
+	s.Run(command("causeway status"))
 	require.Equal(t, []string{"default: dca1 to sjc1"}, s.routes(t))
 	s.step("back")
 	require.EqualValues(t, 140, s.committed(t, s.sjc1))
 	require.Equal(t, []string{"default: sjc1 to dca1"}, s.routes(t))
 
 	s.produce(t, s.sjc1, 10)
-	s.step("one-way")
-	s.step("retire")
+	s.Run(command("causeway promote --to dca1 --yes"), command("causeway cutovers retire --yes"))
 	s.awaitAPI("/api/v1/status", `"healthy":true`)
+	mirror.Stop()
+	s.step("remove")
 	s.requireEqualTopics(t)
 	require.Empty(t, s.Unused(), "commands that no test runs")
 }
 
-func TestDisasterRecoveryGuide(t *testing.T) {
+// recoveryConfig is the mirror that docs/guides/disaster-recovery.md and docs/guides/dr-test.md assume.
+const recoveryConfig = `route:
+  source: {name: sjc1, bootstrap: ["kafka-a:9092"]}
+  target: {name: dca1, bootstrap: ["kafka-b:9092"]}
+  topics: {include: [orders]}
+  sync: {groups: {include: [billing]}}
+coordination: {backend: kafka, name: dr-mirror}
+server: {listen: "127.0.0.1:8080"}
+`
+
+// The two guides show the output of their other commands from journeys.
+func TestDisasterRecoveryAndDrillGuides(t *testing.T) {
 	t.Parallel()
 	s := newTwoSites(t, "guides/disaster-recovery.md", "orders")
 	s.sjc1.CreateTopic(t, s.topic, 1, nil)
 	s.produce(t, s.sjc1, 100)
 	s.sjc1.CommitOffset(t, s.group, s.topic, 40)
-	s.start("mirror", s.Block("start")[0])
-	s.step("readiness")
+	s.WriteFile("causeway.yaml", recoveryConfig)
+	s.start("mirror", command("causeway run --config causeway.yaml"))
+	wait := command("causeway wait")
+	s.Run(wait.With("--topics orders"), command("causeway groups sync billing"), command("causeway failover --to dca1 --dry-run"))
 
 	link := s.sjc1.Broker(0).Proxy()
 	link.Refuse()
 	s.produce(t, s.sjc1, 7)
-	s.step("failover")
+	s.Run(command("causeway failover --to dca1 --yes"))
 	require.EqualValues(t, 40, s.committed(t, s.dca1))
 	s.produce(t, s.dca1, 30)
 	s.dca1.CommitOffset(t, s.group, s.topic, 110)
@@ -119,6 +134,7 @@ func TestDisasterRecoveryGuide(t *testing.T) {
 	require.NoError(t, link.Heal())
 	s.awaitAPI("/api/v1/promotions", `"stranded":7`)
 	s.step("failback")
+	s.Run(command("causeway gaps accept --yes"))
 	require.Equal(t, 7, strings.Count(s.ReadFile("stranded.jsonl"), "\n"))
 	require.Equal(t, []string{"default: dca1 to sjc1"}, s.routes(t))
 	s.step("home")
@@ -126,39 +142,41 @@ func TestDisasterRecoveryGuide(t *testing.T) {
 	s.produce(t, s.sjc1, 5)
 
 	require.Equal(t, []string{"default: sjc1 to dca1"}, s.routes(t))
-	s.step("original")
+	s.Run(wait, command("causeway verify --config causeway.yaml"))
 	s.awaitReady()
 	require.EqualValues(t, 142, s.sjc1.RecordCount(t, s.topic))
 	require.EqualValues(t, 135, s.dca1.RecordCount(t, s.topic))
 
 	// After a false alarm, the records that sjc1 has received in the meantime are copied.
-	failOver, wait := s.Block("accept"), command("causeway wait")
-	s.Run(failOver...)
+	s.step("accept")
 	s.produce(t, s.sjc1, 3)
 	s.step("undo")
 	s.Run(wait)
 	require.EqualValues(t, 138, s.dca1.RecordCount(t, s.topic))
 
 	// A rebuild removes both stranded tails from sjc1.
-	s.Run(failOver...)
+	s.step("accept")
 	s.produce(t, s.sjc1, 2)
 	s.step("gaps")
 	require.Contains(t, s.ReadFile("gaps.jsonl"), `"offset":146`)
-	s.step("rebuild")
-	s.Run(wait)
+	s.Run(command("causeway failback --rebuild --topics orders --export-stranded only-on-sjc1.jsonl --yes"), wait)
 	s.step("repair")
 	s.Run(wait)
 	s.requireEqualTopics(t)
+	s.step("home")
+	require.Empty(t, s.Unused(), "commands that no test runs")
 
 	// In a drill, a test writes to dca1, while production continues on sjc1.
-	s.step("home")
-	s.Run(failOver...)
+	drills := openDocument(t, "guides/dr-test.md")
+	s.Run(drills.Block("drill")...)
 	s.produce(t, s.dca1, 1)
 	s.produce(t, s.sjc1, 2)
-	s.step("drill")
+	s.Run(drills.Block("undo")...)
 	require.Equal(t, 1, strings.Count(s.ReadFile("drill.jsonl"), "\n"))
 	s.requireEqualTopics(t)
-	require.Empty(t, s.Unused(), "commands that no test runs")
+	s.Run(drills.Block("promote")...)
+	require.Equal(t, []string{"default: dca1 to sjc1"}, s.routes(t))
+	require.Empty(t, drills.Unused(), "commands that no test runs")
 }
 
 // TestPromotionInBrowser follows the section "Other cutovers" of docs/guides/web.md.

@@ -42,9 +42,7 @@ func TestReadmeCommands(t *testing.T) {
 	s.Run(openDocument(t, "guides/troubleshooting.md").Block("verify")...)
 	s.Run(openDocument(t, "reference/events.md").Block("intro")[0]) // the second command follows events, and prints nothing unless a partition halts
 
-	failover := s.Block("failover")
-	failover[1] = failover[1].With("--accept source_reachable") // the source is still up
-	s.Run(failover...)
+	s.step("dry-run")
 	require.Empty(t, s.Unused(), "commands that no test runs")
 }
 

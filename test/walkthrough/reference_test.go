@@ -109,32 +109,25 @@ func runChangeExamples(t *testing.T, s *site) {
 	}
 }
 
-// TestGatewayExamples starts the gateways in docs/guides/gateway.md and sends a request to the broker through each.
-func TestGatewayExamples(t *testing.T) {
+// TestGatewayWithOnePort starts the plain proxy in docs/guides/client-switch.md, and sends a request to the broker through it.
+func TestGatewayWithOnePort(t *testing.T) {
 	t.Parallel()
 	broker := inMemory(t, "behind", "orders")
-	plain := harness.FreeAddress(t)
 	secure := harness.FreeAddress(t)
 	authority := testkit.NewAuthority(t)
 	cert, key := authority.Files(t, "gateway")
-	s := newSite(t, "guides/gateway.md", "kafka-1:9092", broker, "kafka-2:9092", broker, ":9092", plain, ":9093", secure,
-		"gate.example.com", "127.0.0.1", "9100-9119", freePortRange(t), "gate.pem", cert, "gate.key", key)
+	s := newSite(t, "guides/client-switch.md", "kafka-a:9092", broker, ":9093", secure, "gate.pem", cert, "gate.key", key)
 	byName := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) { // the host names are not in DNS or in the certificate
 		name, _, _ := net.SplitHostPort(address)
 		return (&tls.Dialer{Config: &tls.Config{ServerName: name, InsecureSkipVerify: true}}).DialContext(ctx, network, secure)
 	})
-	for tag, options := range map[string][]kgo.Opt{
-		"port-per-broker": {kgo.SeedBrokers(plain)},
-		"one-port":        {kgo.SeedBrokers("kafka.example.com:9093"), byName},
-	} {
-		s.start(tag, s.Block(tag)[0])
-		client, err := kgo.NewClient(options...)
-		require.NoError(t, err)
-		t.Cleanup(client.Close)
-		testkit.AwaitTrue(t, func() bool {
-			ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), "orders")
-			return err == nil && ends.Error() == nil && len(ends["orders"]) == 4
-		}, tag)
-	}
-	require.Empty(t, s.Unused(), "commands that no test runs")
+
+	s.start("gateway", s.Block("one-port")[0])
+	client, err := kgo.NewClient(kgo.SeedBrokers("kafka.example.com:9093"), byName)
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	testkit.AwaitTrue(t, func() bool {
+		ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), "orders")
+		return err == nil && ends.Error() == nil && len(ends["orders"]) == 4
+	})
 }

@@ -33,7 +33,8 @@ func TestClientSwitchGuide(t *testing.T) {
 	host, err := os.Hostname()
 	require.NoError(t, err)
 	s := newSite(t, "guides/client-switch.md", "kafka-a:9092", sjc1.ListenAddrs()[0], "kafka-b:9092", dca1.ListenAddrs()[0],
-		"gate-1:9092", host+":"+portOf(front), ":9092", front, "gate.example.com", "127.0.0.1", "9100-9119", freePortRange(t))
+		"gate-1:9092", host+":"+portOf(front), ":9092", front, "gate.example.com", "127.0.0.1", "9100-9119", freePortRange(t),
+		"shipments", "orders")
 	s.start("mirror", s.Block("start")[0])
 	gateway := s.start("gateway", s.Block("gateway")[0])
 	producer, err := kgo.NewClient(kgo.SeedBrokers(front), kgo.DefaultProduceTopic("orders"), kgo.RecordDeliveryTimeout(testkit.Timeout))
@@ -48,11 +49,8 @@ func TestClientSwitchGuide(t *testing.T) {
 	produceTo("sjc1")
 	s.step("list")
 	s.Run(wait)
-	move := s.Block("switch")
 	for _, name := range []string{"dca1", "sjc1"} {
-		for _, line := range move {
-			s.Run(line.Replace("--to dca1", "--to "+name))
-		}
+		s.Run(command("causeway promote --reverse --yes --to " + name))
 		produceTo(name)
 		s.Run(wait)
 	}
@@ -65,7 +63,7 @@ func TestClientSwitchGuide(t *testing.T) {
 	s.awaitAPI("/api/v1/gateways", `"unresponsive"`)
 	s.step("remove")
 	s.awaitAPI("/api/v1/gateways", `"gateways":[]`)
-	require.Empty(t, s.Unused(), "commands that no test runs")
+	require.Equal(t, []string{"one-port"}, s.Unused(), "only TestGatewayWithOnePort runs commands that this test does not")
 }
 
 // The demo switches twice by itself, and the browser then switches twice more.
