@@ -28,6 +28,10 @@ metadata:
           bootstrap:
           - kafka-a:9092
           name: sjc1
+        sync:
+          groups:
+            include:
+            - .*
         target:
           bootstrap:
           - kafka-b:9092
@@ -159,6 +163,21 @@ spec:
         - {targetLabel: namespace, replacement: "mirrors"}
 ---
 # Source: causeway/templates/monitoring.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: mirror-causeway
+  labels:
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: causeway-0.1.0
+    release: kube-prometheus-stack
+spec:
+  groups: omitted
+---
+# Source: causeway/templates/monitoring.yaml
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -220,6 +239,10 @@ spec:
               bootstrap:
               - kafka-a:9092
               name: sjc1
+            sync:
+              groups:
+                include:
+                - .*
             target:
               bootstrap:
               - kafka-b:9092
@@ -335,6 +358,10 @@ spec:
               bootstrap:
               - kafka-a:9092
               name: sjc1
+            sync:
+              groups:
+                include:
+                - .*
             target:
               bootstrap:
               - kafka-b:9092
@@ -507,6 +534,10 @@ metadata:
           bootstrap:
           - kafka-a:9092
           name: sjc1
+        sync:
+          groups:
+            include:
+            - .*
         target:
           bootstrap:
           - kafka-b:9092
