@@ -107,7 +107,7 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 	sources, sinkFile := []*fileSource{audit, orders}, filepath.Join(s.guide.Dir, "sink.txt")
 	worker := s.startWorker(t, s.sjc1)
 	s.sjc1.CreateTopic(t, s.name+"-history", 1, nil)
-	s.startMirror("connect-start")
+	s.startMirror(connectRoute)
 	s.createConnector(t, audit.connector, "Source", map[string]string{"file": audit.file, "topic": audit.topic})
 	s.createConnector(t, orders.connector, "Source", map[string]string{
 		"file": orders.file, "topic": orders.topic, "database.password": password,
@@ -130,7 +130,7 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 	require.Contains(t, promote, "connector "+orders.connector+" has an address of cluster")
 	s.link.Refuse()
 	worker.stop(t)
-	s.step("failover")
+	s.failover()
 	require.Equal(t, numbers(0, 100), s.dca1.Values(orders.topic))
 	require.Empty(t, s.dca1.Values(audit.topic))
 

@@ -40,7 +40,7 @@ func (s *site) awaitSynced(t *testing.T, topic string, offset int64) {
 func TestParallelConsumerContinuesAfterPromote(t *testing.T) {
 	t.Parallel()
 	s, topic := newConsumerSite(t)
-	s.startMirror("streams-start")
+	s.startMirror(streamsRoute)
 	consume := func(on cluster, end int64) []string {
 		app := startApplication(t, "parallel-consumer", map[string]string{
 			"bootstrap.servers": on.address, "group.id": s.name, "enable.auto.commit": "false", "auto.offset.reset": "earliest",
@@ -52,7 +52,7 @@ func TestParallelConsumerContinuesAfterPromote(t *testing.T) {
 	s.sjc1.produceNumbers(topic, 0, 100)
 	require.ElementsMatch(t, numbers(0, 100), consume(s.sjc1, 100))
 	s.sjc1.produceNumbers(topic, 100, 150)
-	s.step("promote")
+	s.promote()
 	require.ElementsMatch(t, numbers(100, 150), consume(s.dca1, 150))
 }
 
@@ -61,7 +61,7 @@ func TestConsumerSeesNoForeignMetadataBeforeCutover(t *testing.T) {
 	s, topic := newConsumerSite(t)
 	s.sjc1.produceNumbers(topic, 0, 100)
 	s.sjc1.DeleteRecords(t, topic, 10) // so that the offsets of the copy differ
-	s.startMirror("streams-start")
+	s.startMirror(streamsRoute)
 	s.awaitMirrored(t)
 	for i, metadata := range []string{"", "completed: 52, 54"} {
 		offset := int64(40 + 10*i)
@@ -79,7 +79,7 @@ func TestCommitIsSyncedAfterItsOutputs(t *testing.T) {
 	output := s.name + "-output"
 	s.sjc1.CreateTopic(t, output, 1, nil)
 	s.sjc1.produceNumbers(input, 0, 100)
-	s.startMirror("outputs-start")
+	s.startMirror(outputsRoute)
 	process := func(first, end int) {
 		s.sjc1.produceNumbers(output, first, end)
 		s.sjc1.commit(t, s.name, kadm.Offset{Topic: input, At: int64(end)})
@@ -103,10 +103,10 @@ func TestStoredOffsetIsTranslatedAfterFailover(t *testing.T) {
 	s, topic := newConsumerSite(t)
 	s.sjc1.produceNumbers(topic, 0, 2000)
 	s.sjc1.DeleteRecords(t, topic, 1000) // so that the offsets of the copy differ
-	s.startMirror("streams-start")
+	s.startMirror(streamsRoute)
 	s.awaitMirrored(t)
 	s.link.Refuse()
-	s.step("failover")
+	s.failover()
 	var translated []struct {
 		TargetOffset int `json:"target_offset"`
 	}

@@ -151,7 +151,7 @@ func TestFlinkRestoresSavepointAfterPromote(t *testing.T) {
 	s.sjc1.Produce(input, numbers(0, 20)...)
 	s.sjc1.DeleteRecords(t, input, 10)
 	produce(20, 50)
-	s.startMirror("flink-start")
+	s.startMirror(outputsRoute + preserveOffsets)
 	job := s.startFlink(t, s.sjc1, "job.sink-uid=sink")
 	job.awaitUncommitted(t, s.sjc1, output, 49)
 	job.request(t, "checkpoints", "{}") // commits the output, and the offset of the group
@@ -166,7 +166,7 @@ func TestFlinkRestoresSavepointAfterPromote(t *testing.T) {
 	s.sjc1.AwaitValues(output, runningSums(10, 100)) // the stop has committed the transaction
 
 	produce(100, 150) // unread at the savepoint
-	require.NotContains(t, s.step("promote"), "offsets_differ")
+	require.NotContains(t, s.promote(), "offsets_differ")
 	s.dca1.Produce(input, numbers(150, 200)...)
 
 	// A restored sink commits the savepoint's transaction again, with a producer ID that only sjc1 knows.

@@ -57,7 +57,7 @@ func newSite(t *testing.T) *site {
 	s.guide.Env = []string{"CAUSEWAY_API=" + s.api.URL}
 	s.guide.Replace(
 		"kafka-a:9092", s.link.Addr(), "kafka-b:9092", s.dca1.address, "127.0.0.1:8080", address, "connect:8083", connect,
-		"/var/lib/kafka-streams", s.stateDir(), "app-mirror", "mirror-"+s.name,
+		"/var/lib/kafka-streams", s.stateDir(),
 		"sjc1", "sjc1-"+s.name, "dca1", "dca1-"+s.name, // routes between the same names would share their lineage records
 		"wordcount", s.name, "etl-", s.name+"-", "billing", s.name, "payments", s.name+"-input", "invoices", s.name+"-output",
 		"kafka-console-producer.sh", kafkaTool(t, "org.apache.kafka.tools.ConsoleProducer"),
@@ -76,10 +76,36 @@ func kafkaTool(t *testing.T, class string) string {
 
 func (s *site) stateDir() string { return filepath.Join(s.guide.Dir, "state") }
 
-// startMirror runs the guide's `causeway run` until the test ends.
-func (s *site) startMirror(tag string) {
-	s.guide.Start("mirror", s.guide.Block(tag)[0])
+// The arguments of `causeway run` for each kind of application. They use the names of the guide.
+const (
+	clusterFlags = "--source kafka-a:9092 --source-name sjc1 --target kafka-b:9092 --target-name dca1"
+	streamsRoute = clusterFlags + " --topics 'wordcount-.*' --groups wordcount"
+	connectRoute = clusterFlags + " --topics etl-configs,etl-offsets,etl-status,etl-orders,etl-audit,etl-history" +
+		" --groups 'connect-etl-.*'"
+	outputsRoute    = "--config causeway.yaml"
+	preserveOffsets = " --preserve-offsets"
+)
+
+// startMirror runs a mirror until the test ends.
+func (s *site) startMirror(arguments string) {
+	line := "causeway run --listen 127.0.0.1:8080 --name mirror-" + s.name + " " + arguments
+	s.guide.Start("mirror", harness.Step{Line: line})
 	s.api.AwaitReady()
+}
+
+// run runs a command that has the names of the guide, and returns its output.
+func (s *site) run(line string) string { return s.guide.Run(harness.Step{Line: line}) }
+
+func (s *site) promote() string {
+	return s.run("causeway promote --to dca1 --report promote.json --yes")
+}
+
+func (s *site) failover() { s.run("causeway failover --to dca1 --report failover.json --yes") }
+
+// moveBack reverses the route, and returns the output of the promote to sjc1.
+func (s *site) moveBack() string {
+	s.run("causeway failback --yes")
+	return s.run("causeway promote --reverse --to sjc1 --yes")
 }
 
 // step runs a code block of the guide, and returns the output of its last command.
@@ -242,6 +268,6 @@ func TestEveryCommandOfTheGuideIsRun(t *testing.T) {
 		source = append(source, text...)
 	}
 	for _, tag := range harness.OpenDocument(t, guide).Unused() {
-		require.Regexp(t, `s\.(step|startMirror|connectStep)\((t, )?"`+tag+`"`, string(source), "no test runs the commands with test=%s", tag)
+		require.Regexp(t, `s\.(step|connectStep)\((t, )?"`+tag+`"`, string(source), "no test runs the commands with test=%s", tag)
 	}
 }

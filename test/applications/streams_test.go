@@ -203,7 +203,7 @@ func (s *countApp) load(t *testing.T, on cluster) (stop func()) {
 func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 	t.Parallel()
 	s, second := newCountApp(t, "streams"), t.TempDir()
-	s.startMirror("streams-preserve")
+	s.startMirror(streamsRoute + preserveOffsets)
 	s.start(t, s.sjc1)
 	s.process(t, s.sjc1)
 	s.awaitMirrored(t)
@@ -217,7 +217,7 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 		r.Partition, r.Value = 0, lag[countWords-1-i%(countWords/2)].Value
 	}
 	s.sjc1.Send(lag...)
-	require.NotContains(t, s.step("promote"), "state director")
+	require.NotContains(t, s.promote(), "state director")
 
 	s.startWith(t, s.dca1, second)
 	s.awaitOutput(t, s.dca1, lag)
@@ -228,8 +228,7 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 	s.stop(t)
 	s.requireExact(t, s.dca1)
 	s.dca1.Send(s.batch()...)
-	s.step("failback")
-	require.NotContains(t, s.step("promote-back"), "state director")
+	require.NotContains(t, s.moveBack(), "state director")
 	kafkatest.RequireSameOffsets(t, s.dca1.Site.Bootstrap, s.sjc1.Site.Bootstrap, s.changelog, s.changelog)
 
 	s.startWith(t, s.sjc1, second)
@@ -251,7 +250,7 @@ func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 	t.Parallel()
 	const size, recordsPerWindow = 10 * time.Second, 3
 	s := newStreamsApp(t, "window", "classic", 1)
-	s.startMirror("streams-start")
+	s.startMirror(streamsRoute)
 	next := time.Now().Add(-time.Hour).Truncate(size)
 	var results []string // of all windows that have records; the last window is still open
 	produce := func(on cluster, windows int) {
@@ -279,11 +278,10 @@ func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 	}
 
 	run(s.sjc1)
-	require.Contains(t, s.step("promote"), "state director")
+	require.Contains(t, s.promote(), "state director")
 	s.finding(t, "promote.json", "streams_state_invalid", s.name)
 	run(s.dca1)
-	s.step("failback")
-	s.step("promote-back")
+	s.moveBack()
 	run(s.sjc1)
 	s.requireNoErrorEvents(t)
 }
@@ -291,7 +289,7 @@ func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 // failOver lets one topic lag while the application runs, fails over, and lets the application catch up on dca1.
 func (s *countApp) failOver(t *testing.T, lagging string) {
 	t.Helper()
-	s.startMirror("streams-start")
+	s.startMirror(streamsRoute)
 	s.start(t, s.sjc1)
 	s.process(t, s.sjc1)
 	s.awaitMirrored(t)
@@ -311,7 +309,7 @@ func (s *countApp) failOver(t *testing.T, lagging string) {
 	s.link.Refuse()
 	stopLoad()
 	s.stop(t)
-	s.step("failover")
+	s.failover()
 	require.Less(t, len(s.dca1.Records(lagging)), len(s.dca1.Records(s.input)), "the topic did not lag")
 
 	s.start(t, s.dca1)
@@ -338,7 +336,7 @@ func TestStreamsLosesNothingAfterFailoverWithLaggingOutput(t *testing.T) {
 	s.rebuild(t)
 }
 
-// rebuild follows the section "Rebuild the state exactly".
+// rebuild resets the application as the guide says, so that its state is exact again.
 func (s *countApp) rebuild(t *testing.T) {
 	t.Helper()
 	s.step("streams-reset")

@@ -16,7 +16,7 @@
 //     `offsets translate` from docs/reference/commands.md, and the two calls with a header from docs/reference/api.md.
 //
 // No test runs examples that need Docker or systemd (docs/guides/deploy.md), or third-party tools (Kafka's tools
-// in docs/guides/two-way.md and in the migration guides).
+// in docs/guides/standby.md, docs/guides/routes.md and the migration guides).
 //
 // A test finds its code blocks by the tag in the fence, so headings may change (see harness.Document). Only host names,
 // ports, paths and the names of topics and groups are replaced.

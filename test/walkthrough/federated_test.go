@@ -2,6 +2,7 @@ package walkthrough_test
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -52,17 +53,49 @@ func (s *site) refused(step harness.Step, replacements ...string) string {
 	return p.Log()
 }
 
-// TestFederatedUReplicatorIsReplaced follows docs/guides/migrate-federated.md, starting from the recorded ZooKeeper tree.
+// isFederated reports whether a code block belongs to the guide's section on the federated mode.
+func isFederated(tag string) bool { return strings.HasPrefix(tag, "federated-") }
+
+// writeFederatedFiles writes the files with which the federated uReplicator ran. The guide uses them unchanged.
+func writeFederatedFiles(s *site) {
+	s.WriteFile("clusters.properties", `kafka.cluster.zkStr.cluster1=zk-a:2181
+kafka.cluster.servers.cluster1=kafka-a:9092
+kafka.cluster.zkStr.cluster2=zk-b:2181
+kafka.cluster.servers.cluster2=kafka-b:9092
+`)
+	s.WriteFile("helix.properties", `zkServer=zk1:2181
+instanceId=fedWorker_01
+federated.deployment.name=labdep
+`)
+	s.WriteFile("consumer.properties", "auto.offset.reset=earliest\n")
+	s.WriteFile("producer.properties", "offset.commit.interval.ms=2000\n")
+}
+
+// managerCalls are the requests of an operator's scripts, which must work unchanged after the migration.
+var managerCalls = []harness.Step{
+	{
+		Line:   "curl -X POST 'http://manager-1:8100/topics/gamma?src=cluster2&dst=cluster1'",
+		Output: `200 {"message":"Successfully add new topic: gamma from: cluster2 to: cluster1"`,
+	},
+	{
+		Line:   "curl -X DELETE 'http://manager-1:8100/topics/beta?src=cluster1&dst=cluster2'",
+		Output: `200 {"message":"Successfully delete topic: beta from cluster1 to cluster2"`,
+	},
+}
+
+// TestFederatedUReplicatorIsReplaced follows "Federated mode" in docs/guides/migrate-from-ureplicator.md, starting from the
+// recorded ZooKeeper tree.
 func TestFederatedUReplicatorIsReplaced(t *testing.T) {
 	t.Parallel()
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	root := kafkatest.SharedZooKeeper(t).Addr() + "/" + kafkatest.Name(t, "root")
 	manager, controller := harness.FreeAddress(t), harness.FreeAddress(t)
-	s := newSite(t, "guides/migrate-federated.md", "zk1:2181", root, "zk-a:2181", root+"/a", "zk-b:2181", root+"/b",
+	s := newSite(t, uReplicatorGuide, "zk1:2181", root, "zk-a:2181", root+"/a", "zk-b:2181", root+"/b",
 		"kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0], "manager-1:8100", manager,
 		"-managerPort 8100", "-managerPort "+portOf(manager), "-port 9000", "-port "+portOf(controller),
 		"-worker_port 8090", "-worker_port "+portOf(harness.FreeAddress(t)),
 	)
+	writeFederatedFiles(s)
 	written := map[string]int64{}
 	produce := func(topic string) {
 		written[topic] += kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: int(written[topic]), Records: 300}).Committed
@@ -82,9 +115,9 @@ func TestFederatedUReplicatorIsReplaced(t *testing.T) {
 		r.Map["1"] = map[string]string{"fedWorker_02": "OFFLINE"} // blacklisted
 		return nil
 	}))
-	managerSteps := s.Blocks("manager", 2)
-	workerStart := s.Block("worker")[0]
-	controllerStart := s.Block("controller")[0]
+	managerSteps := s.Blocks("federated-manager", 2)
+	workerStart := s.Block("federated-worker")[0]
+	controllerStart := s.Block("federated-controller")[0]
 	managerStart := managerSteps[0][0]
 
 	for _, c := range []harness.Step{managerStart, workerStart, controllerStart} {
@@ -107,7 +140,7 @@ func TestFederatedUReplicatorIsReplaced(t *testing.T) {
 	s.start("fedWorker_01", workerStart)
 	s.start("fedWorker_02", workerStart, "fedWorker_01", "fedWorker_02", "-worker_port 8090", "-worker_port "+portOf(harness.FreeAddress(t)))
 	s.start("fctl01", controllerStart)
-	s.step("check")
+	s.step("federated-check")
 	requireMirrored := func(from, to *kafkatest.Cluster, topic string) {
 		kafkatest.AwaitRecords(t, to.Bootstrap(), topic, written[topic])
 		from.RequireCopy(t, to, topic, "", 1)
@@ -119,8 +152,8 @@ func TestFederatedUReplicatorIsReplaced(t *testing.T) {
 	target.CreateTopic(t, "gamma", 3, nil)
 	written["gamma"] = kafkatest.Load(t, target.Bootstrap(), kafkatest.LoadOptions{Topic: "gamma", Records: 300}).Committed
 	source.CreateTopic(t, "gamma", 3, nil)
-	s.step("automation")
-	require.Empty(t, s.Unused(), "commands that no test runs")
+	s.Run(managerCalls...)
+	require.False(t, slices.ContainsFunc(s.Unused(), isFederated), "commands that no test runs: %v", s.Unused())
 	requireMirrored(target, source, "gamma")
 
 	// The controller becomes the leader. It must not import the deleted topic again.

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -22,10 +21,13 @@ func TestHostedGuide(t *testing.T) {
 	}
 	source, target := newCluster(kfake.ClusterID("a"), kfake.SeedTopics(2, "orders")), newCluster(kfake.ClusterID("b"))
 	kafkatest.Load(t, source, kafkatest.LoadOptions{Topic: "orders", Records: 100})
-	s := newSite(t, "guides/hosted.md", "127.0.0.1:8081", harness.FreeAddress(t))
-	s.Env = append(s.Env, "SOURCE="+source[0], "TARGET="+target[0])
-	out := s.paste("restricted-target")
-	require.Contains(t, out, string(events.DeliveryDegraded))
-	require.Regexp(t, `delivery is at-least-once`, out)
+	s := newSite(t, "guides/hosted.md", "kafka-a:9092", source[0], "kafka-b:9092", target[0])
+	require.Contains(t, s.Run(s.Block("probe")[0].With("--listen 127.0.0.1:8080")), "probe:")
+
+	mirror := s.start("mirror", s.Block("restricted-target")[0].With("--listen 127.0.0.1:8080"))
+	s.api.AwaitCaughtUp("orders")
+	mirror.AwaitLog(string(events.DeliveryDegraded))
+	require.Contains(t, s.Run(command("causeway status")), "at-least-once")
+	require.Empty(t, s.Unused(), "commands that no test runs")
 	require.Empty(t, kafkatest.Replays(t, source, target, "orders", "orders"))
 }

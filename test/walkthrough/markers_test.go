@@ -27,7 +27,7 @@ type preservingSite struct {
 // newPreservingSite writes the configuration. target and topics are the keys of route.target and route.topics.
 func newPreservingSite(t *testing.T, source *kafkatest.Cluster, target, topics string) *preservingSite {
 	t.Helper()
-	s := &preservingSite{newSite(t, "guides/preserve-offsets.md")}
+	s := &preservingSite{newSite(t, standbyGuide)}
 	s.WriteFile("route.yaml", fmt.Sprintf(`route:
   source: {name: %s, bootstrap: [%q]}
   target: {%s}

@@ -1,6 +1,7 @@
 package walkthrough_test
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,6 +29,69 @@ func writeLegacyOffsets(t *testing.T, zookeeper, topic string, offsets ...int) {
 	}
 }
 
+const uReplicatorGuide = "guides/migrate-from-ureplicator.md"
+
+// writeUReplicatorFiles writes the files with which uReplicator's workers ran. The guide uses them unchanged.
+func writeUReplicatorFiles(s *site) {
+	s.WriteFile("helix.properties", `zkServer=zk1:2181
+instanceId=mirror_1
+helixClusterName=mirrors
+`)
+	s.WriteFile("consumer.properties", `bootstrap.servers=kafka-a:9092
+zookeeper.connect=zk1:2181
+group.id=mirror-group
+auto.offset.reset=earliest
+num.consumer.fetchers=2
+consumer.num.of.messages.rate=50000
+`)
+	s.WriteFile("producer.properties", `bootstrap.servers=kafka-b:9092
+num.of.producers=2
+offset.commit.interval.ms=2000
+max.in.flight.requests.per.connection=5
+`)
+	s.WriteFile("topicmapping.properties", "orders sjc1.orders\n")
+}
+
+// controllerCalls are the requests of an operator's scripts, which must work unchanged after the migration.
+var controllerCalls = []harness.Step{
+	{Line: "curl http://controller-1:9000/health", Output: "200 OK"},
+	{Line: "curl http://controller-1:9000/topics/orders", Output: `200 {"externalView":{"0":{"mirror_1":"ONLINE"}`},
+	{
+		Line:   "curl -X POST http://controller-1:9000/topics/payments",
+		Output: "200 Successfully add new topic: {topic: payments, partition: 2, pipeline: null}",
+	},
+	{
+		Line:   `curl -X POST -d '{"topic":"audit","numPartitions":1}' http://controller-1:9000/topics`,
+		Output: "200 Successfully add new topic: {topic: audit, partition: 1, pipeline: null}",
+	},
+	{
+		Line:   "curl -X POST http://controller-1:9000/topics/payments",
+		Output: "404 Failed to add new topic: payments, it is already existed!",
+	},
+	{
+		Line:   `curl -X PUT -d '{"topic":"audit","numPartitions":2}' http://controller-1:9000/topics`,
+		Output: "200 Successfully expand topic: {topic: audit, partition: 2, pipeline: null}",
+	},
+	{Line: "curl -X DELETE http://controller-1:9000/topics/audit", Output: "200 Successfully finished delete topic: audit"},
+	{Line: "curl http://controller-1:9000/validation", Output: `200 {"ExternalView":{`},
+	{Line: "curl http://controller-1:9000/validation/srcKafka", Output: `200 {"mismatchedTopicPartitions":{`},
+	{Line: "curl http://controller-1:9000/offset/orders/0", Output: `200 {"commitOffset":`},
+	{Line: "curl http://controller-1:9000/noprogress", Output: "200 {"},
+	{Line: "curl -X POST 'http://controller-1:9000/blacklist?topic=payments&partition=1&opt=blacklist'", Output: "200 OK"},
+	{
+		Line:   "curl http://controller-1:9000/blacklist",
+		Output: `200 {"blacklist":[{"partition":1,"topic":"payments"},{"partition":0,"topic":"refunds"}]}`,
+	},
+	{Line: "curl -X POST 'http://controller-1:9000/blacklist?topic=payments&partition=1&opt=whitelist'", Output: "200 OK"},
+	{Line: "curl -X DELETE http://controller-1:9000/instances/mirror_2", Output: "200 Instance mirror_2 is blacklisted"},
+	{Line: "curl -X POST http://controller-1:9000/instances/mirror_2", Output: "200 Instance mirror_2 is whitelisted"},
+	{Line: "curl -X POST http://controller-1:9000/instances", Output: "200 Cluster is rebalanced"},
+	{Line: "curl -X POST http://controller-1:9000/admin/disable_autobalancing", Output: `200 {"auto_balancing":false`},
+	{Line: "curl -X POST http://controller-1:9000/admin/enable_autobalancing", Output: `200 {"auto_balancing":true`},
+	{Line: "curl http://controller-1:9000/admin/workloadinfo", Output: `200 {"autoBalancingEnabled":true`},
+	{Line: "curl -X PUT 'http://mirror-1:8090/ratelimiter?messagerate=20000'", Output: "200 Successfully set rate: 20000"},
+}
+
 // TestUReplicatorIsReplaced follows docs/guides/migrate-from-ureplicator.md. It starts with a controller and participants of
 // Helix 0.6.8, replaces the workers one by one, and then replaces the controller. Only the records after uReplicator's
 // committed offsets may be mirrored, each exactly once.
@@ -39,10 +103,11 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	first := harness.FreeAddress(t)
 	second := harness.FreeAddress(t)
 	controller := harness.FreeAddress(t)
-	s := newSite(t, "guides/migrate-from-ureplicator.md",
+	s := newSite(t, uReplicatorGuide,
 		"zk1:2181", zookeeper, "kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0],
 		"mirror-1:8090", first, "mirror-2:8090", second, "controller-1:9000", controller,
 	)
+	writeUReplicatorFiles(s)
 	kafka.CreateTopic(t, "orders", 2, nil)
 	kafka.CreateTopic(t, "payments", 2, nil)
 	kafka.CreateTopic(t, "refunds", 1, nil)
@@ -80,10 +145,9 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	settled()
 	more()
 
-	ready := s.Blocks("other-workers", 1)
 	old[1].Stop()
 	s.start("mirror_2", blocks[0][0], "-worker_port 8090", "-worker_port "+portOf(second), "instanceId=mirror_1", "instanceId=mirror_2")
-	s.Run(ready[0]...)
+	s.Run(blocks[1][0].Replace("mirror-1", "mirror-2"))
 	settled()
 	more()
 
@@ -94,8 +158,8 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	s.Run(blocks[2]...)
 	more()
 
-	s.step("automation")
-	require.Empty(t, s.Unused(), "commands that no test runs")
+	s.Run(controllerCalls...)
+	require.Empty(t, slices.DeleteFunc(s.Unused(), isFederated), "commands that no test runs")
 	more()
 	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.orders", written-committed)
 	testkit.AwaitTrue(t, func() bool {

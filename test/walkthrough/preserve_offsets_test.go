@@ -7,32 +7,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestPreserveOffsets follows docs/guides/preserve-offsets.md from Kafka 3 to Kafka 4, and kills the mirror during the padding.
+// TestPreserveOffsets follows "Identical offsets" in docs/guides/standby.md from Kafka 3 to Kafka 4, and kills the mirror
+// during the padding.
 func TestPreserveOffsets(t *testing.T) {
 	t.Parallel()
 	const start = 10_000_123
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	topic := kafkatest.Name(t, "trades")
-	s := newSite(t, "guides/preserve-offsets.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0],
-		"trades", topic)
-	s.Replace("localhost:8080", s.address)
+	// The brokers are shared with other tests, so the route must not sync all groups.
+	s := newSite(t, standbyGuide, "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0],
+		"orders.*", topic, `include: [".*"]`, "include: []", "acls: {enabled: true}", "acls: {enabled: false}")
+	s.WriteFile("causeway.yaml", s.Files["causeway.yaml"]+"  preserve_offsets: true\n")
+	commands := s.Block("start")
 	source.CreateTopic(t, topic, 1, nil)
 	require.NoError(t, kafkatest.AdvanceLog(t.Context(), source.Bootstrap(), topic, 0, start))
 	source.Load(t, topic, 0, 1000)
-	s.step("check")
+	s.Run(commands[0].With(localState))
 
 	// With such small batches, the padding cannot finish before the kill.
 	target.CreateTopic(t, topic, 1, map[string]string{"max.message.bytes": "150"})
-	mirror := s.start("mirror", s.Block("start")[0])
+	mirror := s.start("mirror", commands[1].With(localState))
 	s.awaitRoute(func(r *status.Route) bool {
 		p := r.Padding
 		return p != nil && p.Offsets == start && p.RemainingOffsets < start && p.SecondsRemaining > 0
 	})
 	s.awaitRoute(func(r *status.Route) bool { return r.RecoveryPointSeconds > 0 }) // the records wait for the padding
-	s.step("watch")
+	s.Run(harness.Step{Line: "causeway status", Output: "route default (sjc1 -> dca1): padding"})
+	s.Run(command("causeway partitions list --topic " + topic))
 	for _, path := range []string{"/readyz", "/api/v1/wait?timeout=10ms"} {
 		require.Error(t, s.api.Get(path).Err(), path)
 	}
@@ -41,8 +46,7 @@ func TestPreserveOffsets(t *testing.T) {
 	target.SetTopicConfig(t, topic, "max.message.bytes", "1048588")
 	mirror.Start()
 	s.awaitRoute(func(r *status.Route) bool { return r.Offsets["identical"] == 1 })
-	s.step("verify")
-	require.Empty(t, s.Unused(), "commands that no test runs")
+	s.step("identical-offsets")
 	kafkatest.RequireSameOffsets(t, source.Bootstrap(), target.Bootstrap(), topic, topic)
 	originals := kafkatest.Records(t, source.Bootstrap(), topic)[0]
 	for seek, want := range map[int64]*kgo.Record{0: originals[0], start + 567: originals[567]} {

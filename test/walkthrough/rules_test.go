@@ -9,9 +9,16 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
+const (
+	routesGuide = "guides/routes.md"
+	// ownDeployment are the flags with which a documented mirror of twoSites shares no state and no port with another test.
+	ownDeployment = "--name dr-mirror --listen 127.0.0.1:8080"
+)
+
+// TestTopicRulesGuide follows "Topic rules" in docs/guides/routes.md, and then fails the renamed topics over and back.
 func TestTopicRulesGuide(t *testing.T) {
 	t.Parallel()
-	s := newTwoSites(t, "guides/topic-rules.md", "shop", "discover_interval: 30s", "discover_interval: 500ms")
+	s := newTwoSites(t, routesGuide, "shop", "    rules:\n", "    discover_interval: 500ms\n    rules:\n")
 	sjc1 := kafkatest.NewSite(t, s.sjc1.Bootstrap())
 	dca1 := kafkatest.NewSite(t, s.dca1.Bootstrap())
 
@@ -39,9 +46,10 @@ func TestTopicRulesGuide(t *testing.T) {
 
 	create(topics[0].source)
 	create(topics[1].source)
-	report := s.Run(s.Block("check")...)
+	start := s.Block("rules")
+	report := s.Run(start[0].With(ownDeployment))
 	require.Regexp(t, `"`+topics[0].target+`" for topic `+topics[0].source+`: rules\[0\]`, report)
-	s.start("mirror", s.Block("start")[0])
+	s.start("mirror", start[1].With(ownDeployment))
 	dca1.AwaitValues(topics[0].target, written[topics[0].source])
 
 	create(topics[2].source)
@@ -54,7 +62,7 @@ func TestTopicRulesGuide(t *testing.T) {
 
 	link := s.sjc1.Broker(0).Proxy()
 	link.Refuse()
-	s.step("failover")
+	s.Run(command("causeway failover --to dca1 --yes"))
 	for _, topic := range topics {
 		require.EqualValues(t, 4, dca1.Committed(s.group, topic.target, 0))
 		produce(dca1, topic.target, topic.source, 5)
@@ -63,7 +71,10 @@ func TestTopicRulesGuide(t *testing.T) {
 
 	require.NoError(t, link.Heal())
 	s.awaitAPI("/api/v1/promotions", `"stranded":0`)
-	s.step("return")
+	s.Run(command("causeway failback --yes"))
+	s.Run(command("causeway promote --to sjc1 --reverse --yes"))
+	s.Run(command("causeway wait"))
+	s.Run(command("causeway verify --config rules.yaml"))
 	for _, topic := range topics {
 		require.Equal(t, written[topic.source], sjc1.Values(topic.source))
 		require.Equal(t, written[topic.source], dca1.Values(topic.target))
@@ -75,5 +86,13 @@ func TestTopicRulesGuide(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, listed.Names(), topics[0].target)
 	require.NotContains(t, listed.Names(), "prod."+topics[1].source)
-	require.Empty(t, s.Unused(), "commands that no test runs")
+
+	// TestTwoWayMirrorSurvivesAKill runs these blocks.
+	require.Equal(t, []string{"two-way-start", "two-way-move"}, s.Unused(), "commands that no test runs")
+}
+
+// The journey several-routes runs the commands of that section, with the same routes.
+func TestFileWithSeveralRoutesIsValid(t *testing.T) {
+	t.Parallel()
+	newSite(t, routesGuide).Run(command("causeway config validate --config routes.yaml"))
 }

@@ -28,11 +28,11 @@ const (
 	registrySecret  = "registry-secret"
 )
 
-// guideRegistry is a fake registry with two addresses. The mirror uses the one with TLS and authentication.
+// guideRegistry is a fake registry with TLS and authentication.
 type guideRegistry struct {
 	*registrytest.Registry
 
-	open, secure *httptest.Server
+	secure *httptest.Server
 	// cutOff makes the registry unavailable only for the mirror.
 	cutOff atomic.Bool
 }
@@ -40,9 +40,6 @@ type guideRegistry struct {
 func newGuideRegistry(t *testing.T, authenticated func(*http.Request) bool) *guideRegistry {
 	t.Helper()
 	r := &guideRegistry{Registry: registrytest.New(registrytest.Confluent)}
-	r.open = httptest.NewServer(r.Registry)
-	t.Cleanup(r.open.Close)
-
 	r.secure = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		switch {
 		case r.cutOff.Load():
@@ -82,8 +79,8 @@ func newRegistrySites(t *testing.T) (s *twoSites, source, target *guideRegistry)
 	})
 
 	s = newTwoSites(t, schemaGuide, "orders",
-		"http://registry-a:8081", source.open.URL, "https://registry-a:8443", source.secure.URL,
-		"http://registry-b:8081", target.open.URL, "https://registry-b:8443", target.secure.URL)
+		"https://registry-a:8443", source.secure.URL, "https://registry-b:8443", target.secure.URL)
+	s.WriteFile("causeway.yaml", s.Files["causeway.yaml"]+`  sync: {schemas: {include: ['com\.example\..*']}}`)
 	s.Replace("/etc/causeway", s.Dir)
 	s.WriteFile("password", registrySecret)
 	s.WriteFile("jwt", registrySecret)
@@ -94,22 +91,23 @@ func newRegistrySites(t *testing.T) (s *twoSites, source, target *guideRegistry)
 	return s, source, target
 }
 
-// TestSchemaRegistryGuide runs real brokers and fake registries. It takes the cutovers from the guide for disaster recovery.
+// TestSchemaRegistryGuide runs real brokers and fake registries. It continues with a failover and the move back.
 func TestSchemaRegistryGuide(t *testing.T) {
 	t.Parallel()
 	s, source, target := newRegistrySites(t)
-	recovery := openDocument(t, "guides/disaster-recovery.md")
 	subject := s.topic + "-value"
 	s.sjc1.CreateTopic(t, s.topic, 1, nil)
 	s.produce(t, s.sjc1, 10)
 	first := source.add(t, subject, "Order")
 	included := source.add(t, "com.example.Refund", "Refund")
 
-	s.step("check")
-	s.step("context")
-	s.start("mirror", s.Block("start")[0])
+	start := s.Block("start")
+	check := start[0].With(ownDeployment)
+	s.Run(check)
+	s.Run(check.With("--target-registry https://registry-b:8443/contexts/.dr"))
+	s.start("mirror", start[1].With(ownDeployment))
 	s.awaitAPI("/api/v1/schemas", `"state":"synced"`)
-	require.Contains(t, s.Run(s.Block("list")...), subject)
+	require.Contains(t, s.Run(command("causeway schemas list")), subject)
 	require.True(t, target.has(first))
 	require.True(t, target.has(included))
 
@@ -118,18 +116,18 @@ func TestSchemaRegistryGuide(t *testing.T) {
 	target.cutOff.Store(true)
 	lost := source.add(t, subject, "Payment")
 	s.Run(command("causeway wait"))
-	s.Run(recovery.Block("accept")...)
+	s.Run(command("causeway failover --to dca1 --accept source_reachable --yes"))
 	reserved := target.add(t, subject, "User")
 	require.Greater(t, reserved, 1_000_000)
 	require.False(t, target.has(lost))
 
 	source.cutOff.Store(false)
 	target.cutOff.Store(false)
-	s.Run(recovery.Block("failback")...)
+	s.Run(command("causeway failback --export-stranded stranded.jsonl --accept stranded_records,topic_rebuilt --yes"))
 	testkit.AwaitTrue(t, func() bool { return source.has(reserved) })
 	require.True(t, source.has(lost))
 
-	s.Run(recovery.Block("home")...)
+	s.Run(command("causeway promote --reverse --to sjc1 --yes"))
 	atHome := source.add(t, subject, "Invoice")
 	require.Greater(t, atHome, reserved+100_000)
 	testkit.AwaitTrue(t, func() bool { return target.has(lost) && target.has(atHome) })
@@ -152,8 +150,9 @@ func TestSchemasTopicGuide(t *testing.T) {
 	}
 	write(s.sjc1, noop, nil)
 	register(1)
-	s.start("mirror", s.Block("topic-start")[0])
-	s.step("topic-verify")
+	s.start("mirror", s.Block("topic-start")[0].With(localState))
+	s.api.AwaitCaughtUp(s.topic)
+	s.Run(command("causeway verify --source kafka-a:9092 --target kafka-b:9092 --topics _schemas"))
 	require.Equal(t, "compact", s.dca1.TopicConfig(t, s.topic, "cleanup.policy"))
 
 	write(s.dca1, noop, nil) // the standby registry starts

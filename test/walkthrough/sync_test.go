@@ -27,16 +27,16 @@ type syncSite struct {
 	source, target *kadm.Client
 }
 
-// TestConfigsAndACLsFollowTheSource follows docs/guides/acl-sync.md. It then changes configs and ACLs on the source, kills the
-// mirror in between, and counts the requests that change the target.
+// TestConfigsAndACLsFollowTheSource follows "ACLs" in docs/guides/standby.md, with renamed topics. It then changes
+// configs and ACLs on the source, kills the mirror in between, and counts the requests that change the target.
 func TestConfigsAndACLsFollowTheSource(t *testing.T) {
 	t.Parallel()
 	source, target := startWithAuthorizers(t)
 	writes := target.Broker(0).Proxy().CountRequests(kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.CreateACLs, kmsg.DeleteACLs)
 	s := &syncSite{
 		source: kadm.NewClient(source.Client(t)), target: kadm.NewClient(target.Client(t)),
-		site: newSite(t, "guides/acl-sync.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.ProxyBootstrap()[0],
-			"discover_interval: 30s", "discover_interval: 300ms"),
+		site: newSite(t, standbyGuide, "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.ProxyBootstrap()[0],
+			`["orders.*"]`, `["orders.*"], rename: "{source}.{topic}", discover_interval: 300ms`),
 	}
 	source.CreateTopic(t, "orders", 2, map[string]string{"retention.ms": "3600000"})
 	u1 := grant(t, s.source, kadm.NewACLs().Topics("orders").Allow("User:u1").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
@@ -45,10 +45,12 @@ func TestConfigsAndACLsFollowTheSource(t *testing.T) {
 	grant(t, s.source, kadm.NewACLs().Topics("orders").Allow("User:u4").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral))
 	grant(t, s.target, kadm.NewACLs().Topics("sjc1.orders").Allow("User:u9").Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral))
 
+	start := s.Block("start")
+	s.Run(start[0].With(localState))
 	s.step("preview")
 	planned := s.plannedOffline()
 	require.Zero(t, writes.Load(), "a dry run changes nothing")
-	mirror := s.start("mirror", s.Block("start")[0])
+	mirror := s.start("mirror", start[1].With(localState))
 	kept := []string{
 		"ALLOW User:u2 READ PREFIXED sjc1.ord", "ALLOW User:u2 READ PREFIXED g", "DENY User:u3 WRITE LITERAL sjc1.orders",
 		"ALLOW User:u4 READ LITERAL sjc1.orders", "ALLOW User:u4 DESCRIBE_CONFIGS LITERAL sjc1.orders", "ALLOW User:u9 WRITE LITERAL sjc1.orders",
@@ -56,8 +58,7 @@ func TestConfigsAndACLsFollowTheSource(t *testing.T) {
 	s.awaitACLs(append(kept, "ALLOW User:u1 READ LITERAL sjc1.orders")...)
 	s.awaitRounds(2)
 	require.Subset(t, s.reasons(events.ACLSynced), planned, "the dry run prints the same plan")
-	s.step("result")
-	require.Empty(t, s.Unused(), "commands that no test runs")
+	s.Run(command("causeway sync plan"))
 
 	mirror.Kill() // the next process must still know which topics and ACLs the route created
 	_, err := s.source.DeleteACLs(t.Context(), u1)
