@@ -22,7 +22,10 @@ func TestHostedGuide(t *testing.T) {
 	source, target := newCluster(kfake.ClusterID("a"), kfake.SeedTopics(2, "orders")), newCluster(kfake.ClusterID("b"))
 	kafkatest.Load(t, source, kafkatest.LoadOptions{Topic: "orders", Records: 100})
 	s := newSite(t, "guides/hosted.md", "kafka-a:9092", source[0], "kafka-b:9092", target[0])
-	require.Contains(t, s.Run(s.Block("probe")[0].With("--listen 127.0.0.1:8080")), "probe:")
+
+	// The in-memory broker lacks some of Kafka's rules for sequence numbers, as a hosted service can.
+	probe := s.Try(s.Block("probe")[0].With("--listen 127.0.0.1:8080").Line)
+	require.Contains(t, probe.Stdout, "--delivery at-least-once")
 
 	mirror := s.start("mirror", s.Block("restricted-target")[0].With("--listen 127.0.0.1:8080"))
 	s.api.AwaitCaughtUp("orders")

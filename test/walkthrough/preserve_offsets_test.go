@@ -20,7 +20,7 @@ func TestPreserveOffsets(t *testing.T) {
 	topic := kafkatest.Name(t, "trades")
 	// The brokers are shared with other tests, so the route must not sync all groups.
 	s := newSite(t, standbyGuide, "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0],
-		"orders.*", topic, `include: [".*"]`, "include: []", "acls: {enabled: true}", "acls: {enabled: false}")
+		"orders.*", topic, `include: [".*"]`, "include: ["+topic+"]", "acls: {enabled: true}", "acls: {enabled: false}")
 	s.WriteFile("causeway.yaml", s.Files["causeway.yaml"]+"  preserve_offsets: true\n")
 	commands := s.Block("start")
 	source.CreateTopic(t, topic, 1, nil)
