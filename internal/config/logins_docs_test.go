@@ -40,13 +40,21 @@ func TestLoginExamples(t *testing.T) {
 	document, err := os.ReadFile("../../docs/guides/security.md")
 	require.NoError(t, err)
 	local := strings.NewReplacer("/etc/causeway/login", dir, "/var/run/secrets/causeway", dir).Replace
-	for _, login := range []string{"msk", "google", "azure", "assertion", "assertion-file", "kerberos"} {
-		example := regexp.MustCompile("(?s)```yaml login=" + login + "\n(.*?)```").FindStringSubmatch(local(string(document)))
-		require.NotNil(t, example, "no example for %s", login)
+	for login, row := range map[string]string{
+		"msk":            "Amazon MSK IAM",
+		"google":         "Google Cloud",
+		"azure":          "Azure",
+		"assertion":      "OAuth with a private key",
+		"assertion-file": "OAuth with a service account token",
+		"kerberos":       "Kerberos",
+	} {
+		sasl := regexp.MustCompile(`(?m)^\| ` + row + " \\| `(.*)` \\|$").FindStringSubmatch(local(string(document)))
+		require.NotNil(t, sasl, "no example for %s", login)
+		example := `route: {target: {bootstrap: ["kafka-b.example.com:9093"], tls: {enabled: true}, sasl: ` + sasl[1] + "}}"
 		text, err := os.ReadFile("testdata/logins/" + login + ".properties")
 		require.NoError(t, err)
 		f := Default()
-		require.NoError(t, f.Load(put("causeway.yaml", []byte(example[1]))), login)
+		require.NoError(t, f.Load(put("causeway.yaml", []byte(example))), login)
 		require.NoError(t, f.Route.Target.Validate(), login)
 		properties, err := javaprops.Load(put("client.properties", []byte(local(string(text)))))
 		require.NoError(t, err, login)

@@ -48,7 +48,7 @@ func valueSets(t *testing.T) map[string]map[string]any {
 		sets[strings.TrimSuffix(filepath.Base(file), "-values.yaml")] = values
 	}
 	require.Len(t, sets, 11)
-	sets["documented"] = documentedValues(t, "docs/guides/helm.md", "sjc1-dca1.yaml")
+	sets["documented"] = documentedValues(t, "docs/guides/deploy.md", "sjc1-dca1.yaml")
 	sets["readme"] = documentedValues(t, "README.md", "mirror.yaml")
 	sets["strimzi"], err = chartutil.ReadValuesFile("../../internal/config/mirrormaker2/testdata/strimzi-values.yaml")
 	require.NoError(t, err)

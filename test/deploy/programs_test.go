@@ -226,6 +226,7 @@ func TestUnitsMirrorRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	documented := harness.OpenDocument(t, "docs/guides/deploy.md").Files["causeway.yaml"]
+	documented = strings.NewReplacer("kafka-a:9092", "source:9092", "kafka-b:9092", "target:9092").Replace(documented)
 	alone := newLab(t, "alone")
 	start(t, "mirror", alone.localHost(t, documented, "orders", alone.topic, "sjc1-dca1", alone.topic).command(t, unit(t, "causeway.service"))...)
 	together := newLab(t, "together")

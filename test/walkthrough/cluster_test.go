@@ -23,6 +23,9 @@ func TestClusterGuide(t *testing.T) {
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	s := newSite(t, "guides/zookeeper.md",
 		"zk1:2181", kafka.ZooKeeper().Addr(), "kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0],
+		// One cluster is the source and the target, so the copies need other names, and groups cannot be synced.
+		"include: [orders]", `include: [clicks], rename: "{source}.{topic}"`, "orders", "clicks", "sync: {groups: {include: [billing]}}", "",
+		"dr-mirror", "sjc1-dca1",
 	)
 	s.Replace("controller-1:8080", s.address)
 	s.useToken()
@@ -31,19 +34,18 @@ func TestClusterGuide(t *testing.T) {
 	kafka.CreateTopic(t, "audit", 3, nil)
 	written := kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "clicks", Records: 300}).Committed
 
-	blocks := s.Blocks("start", 2)
+	programs := s.Block("start")
 	startWorker := func(id string) {
-		s.start(id, blocks[1][0], ":8080", harness.FreeAddress(t), "memory: 512MiB", "memory: 128MiB, id: "+id)
+		s.start(id, programs[1].With("--id "+id), ":8080", harness.FreeAddress(t))
 	}
-	s.start("controller-1", blocks[0][0], ":8080", s.address)
+	s.start("controller-1", programs[0], ":8080", s.address)
 	startWorker("mirror-1")
 	s.step("look")
 	startWorker("mirror-2")
-	for _, block := range s.Blocks("change", 2) {
-		s.Run(block...)
-	}
+	s.step("assign")
+	callUReplicatorEndpoints(s)
 	callOtherEndpoints(t, s)
-	require.Empty(t, s.Unused(), "commands that no test runs")
+	requireRunExceptSections(t, s.Document, "move-", "lost-")
 	runChangeExamples(t, s)
 	awaitCommands(t, kafka.ZooKeeper().Addr(), "sjc1-dca1")
 	written += kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "clicks", First: int(written), Records: 100}).Committed
@@ -51,7 +53,19 @@ func TestClusterGuide(t *testing.T) {
 	kafka.RequireCopy(t, kafka, "clicks", "sjc1.clicks", written)
 }
 
-// callOtherEndpoints sends the requests that the guide does not show, including invalid ones. It undoes its changes.
+// callUReplicatorEndpoints adds a topic through uReplicator's REST API, waits until a worker has it, and removes it.
+func callUReplicatorEndpoints(s *site) {
+	s.t.Helper()
+	const topics = "http://controller-1:8080/topics"
+	s.Run(
+		harness.Step{Line: `curl -H "$AUTH" -d '{"topic":"shipments","numPartitions":2}' ` + topics, Output: "200 Successfully add new topic"},
+		harness.Step{Line: "curl " + topics + "/shipments", Output: `200 {"externalView":{"0":{"mirror-`},
+		harness.Step{Line: `curl -H "$AUTH" -X DELETE ` + topics + "/shipments", Output: "200 Successfully finished delete topic"},
+	)
+}
+
+// callOtherEndpoints sends the requests that the guide does not show, including invalid ones. It removes the topic that the
+// guide has added, and undoes its own changes.
 func callOtherEndpoints(t *testing.T, s *site) {
 	t.Helper()
 	for _, c := range []struct {
@@ -59,9 +73,10 @@ func callOtherEndpoints(t *testing.T, s *site) {
 		status             int
 		response           string
 	}{
-		{"POST", "topics", `{"topic":"audit"}`, 201, ""},
 		{"POST", "topics", `{"topic":"audit"}`, 409, `{"code":"conflict"`},
 		{"POST", "topics/audit/expand", `{"partitions":2}`, 422, `{"code":"invalid"`},
+		{"POST", "topics/audit/pause", "", 202, ""},
+		{"POST", "topics/audit/resume", "", 202, ""},
 		{"DELETE", "topics/audit", "", 204, ""},
 		{"DELETE", "topics/audit", "", 404, `{"code":"not_found"`},
 		{"PUT", "topics/clicks/limits", `{"records_per_second":500}`, 202, ""},

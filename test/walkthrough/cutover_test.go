@@ -161,11 +161,11 @@ func TestDisasterRecoveryGuide(t *testing.T) {
 	require.Empty(t, s.Unused(), "commands that no test runs")
 }
 
-// TestPromotionInBrowser follows the section "Other cutovers" of docs/guides/web.md.
+// TestPromotionInBrowser promotes a topic and fails it back, in the view "Failover" of the web UI.
 func TestPromotionInBrowser(t *testing.T) {
 	t.Parallel()
 	chromium := testkit.Browser(t)
-	s := newSite(t, "guides/web.md")
+	s := newSite(t, "guides/monitoring.md")
 	s.useToken()
 	source, target := inMemory(t, "a", "orders", "payments"), inMemory(t, "b")
 	var offsets kadm.Offsets
@@ -199,11 +199,11 @@ server: {listen: %q, auth: {token_file: /etc/causeway/token}}
 	s.awaitAPI("/api/v1/topics/orders?route=default", `"mirroring":4`)
 }
 
-// TestFailoverInBrowser follows the section "Fail over" of docs/guides/web.md.
+// TestFailoverInBrowser follows the section "Web UI" of docs/guides/monitoring.md.
 func TestFailoverInBrowser(t *testing.T) {
 	t.Parallel()
 	chromium := testkit.Browser(t)
-	s := newSite(t, "guides/web.md")
+	s := newSite(t, "guides/monitoring.md")
 	source := inMemoryCluster(t, "a", "orders", "payments")
 	groups := []string{"audit", "billing", "fraud", "invoices", "ledger", "mail", "refunds", "search", "shipping", "tax"}
 	clients := kafkatest.NewSite(t, source.ListenAddrs())

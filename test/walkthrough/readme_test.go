@@ -38,8 +38,11 @@ func TestReadmeCommands(t *testing.T) {
 	file := fmt.Sprintf("route: {source: {name: sjc1, bootstrap: [%q]}, target: {name: dca1, bootstrap: [%q]}, "+
 		"topics: {include: [orders, payments.eu]}}\n", source, target)
 	s.WriteFile("causeway.yaml", file)
-	s.Run(openDocument(t, "guides/troubleshooting.md").Block("intro")...)
-	s.Run(openDocument(t, "guides/troubleshooting.md").Block("verify")...)
+	troubleshooting := openDocument(t, "guides/troubleshooting.md")
+	for _, tag := range []string{"intro", "verify", "bundle"} {
+		s.Run(troubleshooting.Block(tag)...)
+	}
+	require.Empty(t, troubleshooting.Unused(), "commands that no test runs")
 	s.Run(openDocument(t, "reference/events.md").Block("intro")[0]) // the second command follows events, and prints nothing unless a partition halts
 
 	failover := s.Block("failover")

@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// TestRemoveGuide follows docs/guides/remove.md after a migration. On dca1, a principal with only the documented ACLs removes
-// the mirror. That principal cannot see the offset that another deployment has in a shared group.
+// TestRemoveGuide follows "Remove a mirror" in docs/guides/operations.md after a migration. On dca1, a principal with only the
+// documented ACLs removes the mirror. That principal cannot see another deployment's offset in a shared group.
 func TestRemoveGuide(t *testing.T) {
 	t.Parallel()
 	sjc1 := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, LongSessions: true, Heap: "256m", Config: map[string]string{
@@ -27,7 +27,15 @@ func TestRemoveGuide(t *testing.T) {
 		"offsets.retention.check.interval.ms": "500",
 	}})
 	a, b := kafkatest.NewSite(t, sjc1.Bootstrap()), kafkatest.NewSite(t, dca1.Bootstrap())
-	s := newSite(t, "guides/remove.md", "kafka-a:9092", sjc1.Bootstrap()[0], "kafka-b:9092", dca1.Bootstrap()[0])
+	s := newSite(t, "guides/operations.md", "kafka-a:9092", sjc1.Bootstrap()[0], "kafka-b:9092", dca1.Bootstrap()[0])
+	s.WriteFile("causeway.yaml", `route:
+  source: {name: sjc1, bootstrap: ["kafka-a:9092"]}
+  target: {name: dca1, bootstrap: ["kafka-b:9092"]}
+  topics: {include: [orders]}
+  sync: {groups: {include: [billing]}, acls: {enabled: true}}
+coordination: {backend: kafka, name: dr-mirror}
+server: {listen: "127.0.0.1:8080"}
+`)
 	sjc1.CreateTopic(t, "orders", 1, map[string]string{"message.timestamp.before.max.ms": "3600000", "retention.ms": "-1"})
 	a.Produce("orders", "read", "unread")
 	a.Commit("billing", "orders", 0, 1)
@@ -40,12 +48,12 @@ func TestRemoveGuide(t *testing.T) {
 	b.Commit("billing", "orders", 0, 2)
 	a.AwaitCommitted("billing", "orders", 0, 2)
 	s.Run(command("causeway cutovers retire --yes"))
-	require.Error(t, s.Try(s.Block("remove")[0].Line).Err(), "the mirror is running")
+	require.Error(t, s.Try(s.Block("remove-apply")[0].Line).Err(), "the mirror is running")
 	mirror.Stop()
 
 	dca1.CreateTopic(t, "hidden", 1, nil)
 	b.Commit("__causeway.@@billing", "hidden", 0, 7)
-	s.step("plan")
+	s.step("remove-plan")
 	require.Subset(t, leftovers(t, b), []string{"ACL User:__causeway", "group __causeway.@sjc1@dca1@1", "topic __causeway-state-dr-mirror"})
 
 	// sjc1 is switched off for this principal.
@@ -71,7 +79,7 @@ func TestRemoveGuide(t *testing.T) {
 	require.EqualValues(t, 7, b.Committed("__causeway.@@billing", "hidden", 0))
 	require.EqualValues(t, -1, b.Committed("__causeway.@@billing", "orders", 0))
 
-	s.step("remove")
+	s.step("remove-apply")
 	awaitLeftovers(t, a)
 	for _, site := range []*kafkatest.Site{a, b} {
 		require.Equal(t, []string{"read", "unread", "new"}, site.Values("orders"))
@@ -82,13 +90,13 @@ func TestRemoveGuide(t *testing.T) {
 		})
 		require.Equal(t, []string{"retention.ms=-1"}, overrides(t, site, "orders", "retention.ms"))
 	}
-	require.Empty(t, s.Unused(), "commands that no test runs")
+	requireSectionRun(t, s.Document, "remove-")
 }
 
 // The state stays in ZooKeeper, and its sessions show that the mirror is running.
 func TestRemoveAMirrorOnZooKeeper(t *testing.T) {
 	t.Parallel()
-	s := newTwoSites(t, "guides/remove.md", "orders")
+	s := newTwoSites(t, "guides/operations.md", "orders")
 	s.WriteFile("causeway.yaml", fmt.Sprintf(`route:
   source: {name: sjc1, bootstrap: ["kafka-a:9092"]}
   target: {name: dca1, bootstrap: ["kafka-b:9092"]}
@@ -107,9 +115,9 @@ server: {listen: "127.0.0.1:8080"}
 	s.dca1.AwaitCommittedOffset(t, s.group, s.topic, 4)
 
 	controller.Stop()
-	require.Error(t, s.Try(s.Block("remove")[0].Line).Err(), "the worker is running")
+	require.Error(t, s.Try(s.Block("remove-apply")[0].Line).Err(), "the worker is running")
 	worker.Stop()
-	s.step("remove")
+	s.step("remove-apply")
 	target := kafkatest.NewSite(t, s.dca1.Bootstrap())
 	require.NotContains(t, leftovers(t, target), "group __causeway.@@"+s.group)
 	require.EqualValues(t, -1, target.Committed("__causeway.@sjc1@dca1@1", s.topic, 0))

@@ -14,7 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// lostSite follows docs/guides/zookeeper-lost.md. The mirror reaches sjc1 and ZooKeeper through proxies.
+// lostSite follows "If ZooKeeper is lost with sjc1" in docs/guides/zookeeper.md. The mirror reaches sjc1 and ZooKeeper
+// through proxies.
 type lostSite struct {
 	*twoSites
 
@@ -28,10 +29,12 @@ type lostSite struct {
 func newLostSite(t *testing.T) *lostSite {
 	t.Helper()
 	s := &lostSite{zookeeper: kafkatest.SharedZooKeeper(t)}
-	s.twoSites = newTwoSites(t, "guides/zookeeper-lost.md", "orders",
-		"zk1:2181", s.zookeeper.Proxy().Addr(), "new-mirror", kafkatest.Name(t, "new"))
-	s.controller = s.Block("controller")[0].With("--listen " + s.address)
-	s.worker = s.Block("worker")[0].With("--listen 127.0.0.1:0")
+	s.twoSites = newTwoSites(t, "guides/zookeeper.md", "orders",
+		"zk1:2181", s.zookeeper.Proxy().Addr(), "new-mirror", kafkatest.Name(t, "new"),
+		"zookeeper_site: independent, cluster: dr-mirror", "zookeeper_site: sjc1, cluster: "+kafkatest.Name(t, "old"), documentedServer, "")
+	programs := s.Block("start")
+	s.controller = programs[0].With("--listen " + s.address)
+	s.worker = programs[1].With("--listen 127.0.0.1:0")
 
 	s.sjc1.CreateTopic(t, s.topic, 1, nil)
 	s.produce(t, s.sjc1, 100)
@@ -77,7 +80,7 @@ func TestZooKeeperReturnsWithItsSite(t *testing.T) {
 	for _, link := range links {
 		link.Refuse()
 	}
-	failOver := s.Block("failover")[0]
+	failOver := s.Block("lost-failover")[0]
 	refused := s.Try(failOver.With("--timeout 1s").Line)
 	require.Error(t, refused.Err())
 	require.Contains(t, refused.Stderr, api.CodeStateUnavailable)
@@ -94,7 +97,10 @@ func TestZooKeeperReturnsWithItsSite(t *testing.T) {
 	s.awaitAPI("/api/v1/groups/"+s.group, "target_offset_wins")
 	s.Run(failOver)
 	s.start("worker2", s.worker)
-	s.step("failback")
+	s.Run(
+		command("causeway failback --export-stranded stranded.jsonl --accept stranded_records --yes"),
+		command("causeway wait"),
+	)
 	require.Equal(t, 7, strings.Count(s.ReadFile("stranded.jsonl"), "\n"))
 	require.EqualValues(t, 137, s.sjc1.RecordCount(t, s.topic))
 	s.requireClientsUnaffected(t)
@@ -133,10 +139,9 @@ func TestZooKeeperNeverReturns(t *testing.T) { //nolint:tparallel // each subtes
 			}
 
 			s.deleteOwnOffsets(t, s.dca1)
-			programs := s.Block("new")
-			s.start("new-controller", programs[0].With("--listen "+s.address))
-			s.start("new-worker", programs[1].With("--listen 127.0.0.1:0"))
-			rebuild := s.Block("rebuild")
+			s.start("new-controller", s.controller.Replace("causeway.yaml", "new.yaml"))
+			s.start("new-worker", s.worker.Replace("causeway.yaml", "new.yaml"))
+			rebuild := s.Block("lost-rebuild")
 			if scenario.replaced {
 				s.api.AwaitCaughtUp(s.topic)
 			} else {
@@ -144,10 +149,11 @@ func TestZooKeeperNeverReturns(t *testing.T) { //nolint:tparallel // each subtes
 				s.Run(rebuild...)
 				require.Equal(t, 7, strings.Count(s.ReadFile("stranded.jsonl"), "\n"))
 			}
-			s.step("verify")
+			s.step("lost-verify")
 			s.requireClientsUnaffected(t)
 			s.awaitReady()
-			require.Equal(t, []string{"failover", "failback"}, s.Unused(), "the commands of the other section")
+			s.Block("lost-failover") // TestZooKeeperReturnsWithItsSite runs it
+			requireSectionRun(t, s.Document, "lost-")
 
 			s.Run(command("causeway promote --reverse --to sjc1 --yes"))
 			require.EqualValues(t, 110, s.committed(t, s.sjc1))
