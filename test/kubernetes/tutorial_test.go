@@ -75,7 +75,7 @@ func TestTutorialOnRealPods(t *testing.T) {
 		// For the mirror, these records are the same as records that the source accepted just before its failure.
 		const stranded = 12
 		kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: "orders", First: firstStranded, Records: stranded})
-		require.Contains(t, page.refusedStep("failback-plan"), "stranded_records")
+		page.step("failback-plan")
 		page.step("failback")
 		require.Equal(t, strconv.Itoa(stranded), run(t, "grep", "--count", "orders", filepath.Join(page.Dir, "stranded.jsonl")))
 		app.produce(target, 60)
@@ -139,14 +139,6 @@ func (p *tutorial) step(tag string) {
 	for _, comment := range expectedOutput.FindAllStringSubmatch(commands, -1) {
 		require.Contains(p.t, out, comment[1])
 	}
-}
-
-// refusedStep runs the next block, which must exit with code 1, and returns its output.
-func (p *tutorial) refusedStep(tag string) string {
-	p.t.Helper()
-	result := p.Try("exec 2>&1; . ./exports\n" + p.next(tag))
-	require.Equal(p.t, 1, result.Code, result.Stdout)
-	return result.Stdout
 }
 
 // firstStranded is higher than the number of any record of the application.
