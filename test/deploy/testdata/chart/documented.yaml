@@ -26,6 +26,10 @@ metadata:
           bootstrap:
           - kafka-a:9092
           name: sjc1
+        sync:
+          groups:
+            include:
+            - billing
         target:
           bootstrap:
           - kafka-b:9092
@@ -151,6 +155,10 @@ spec:
               bootstrap:
               - kafka-a:9092
               name: sjc1
+            sync:
+              groups:
+                include:
+                - billing
             target:
               bootstrap:
               - kafka-b:9092
@@ -323,6 +331,10 @@ metadata:
           bootstrap:
           - kafka-a:9092
           name: sjc1
+        sync:
+          groups:
+            include:
+            - billing
         target:
           bootstrap:
           - kafka-b:9092
