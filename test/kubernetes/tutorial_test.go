@@ -75,6 +75,7 @@ func TestTutorialOnRealPods(t *testing.T) {
 		// For the mirror, these records are the same as records that the source accepted just before its failure.
 		const stranded = 12
 		kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: "orders", First: firstStranded, Records: stranded})
+		page.step("failback-plan")
 		page.step("failback")
 		require.Equal(t, strconv.Itoa(stranded), run(t, "grep", "--count", "orders", filepath.Join(page.Dir, "stranded.jsonl")))
 		app.produce(target, 60)
