@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -20,13 +21,20 @@ func TestReferenceListsTheEndpointsOfOpenAPI(t *testing.T) {
 	require.NoError(t, err)
 	prose, _, found := strings.Cut(string(page), delimiter)
 	require.True(t, found)
-	want := []byte(prose + delimiter + "\n| Request | Access | Purpose |\n|---|---|---|\n")
+	want := []byte(prose + delimiter + "\n| Request | Purpose |\n|---|---|\n")
 	_, operations := readDescription(t)
 	slices.SortStableFunc(operations, func(a, b documentedOperation) int { return cmp.Compare(a.path, b.path) })
 	for _, o := range operations {
 		if !strings.HasPrefix(o.path, "/api/v1/worker/") {
 			sentence, _, _ := strings.Cut(o.node["summary"].(string)+" ", ". ")
-			want = fmt.Appendf(want, "| `%s %s` | %s | %s. |\n", o.method, o.path, o.node["x-access"], sentence)
+			usualAccess := "operator" // as the page states
+			if o.method == http.MethodGet {
+				usualAccess = "read"
+			}
+			if access := o.node["x-access"]; access != usualAccess {
+				sentence += fmt.Sprintf(". Access: `%s`", access)
+			}
+			want = fmt.Appendf(want, "| `%s %s` | %s. |\n", o.method, o.path, sentence)
 		}
 	}
 	testkit.Golden(t, path, string(want))

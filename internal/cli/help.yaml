@@ -1,5 +1,6 @@
 # The long help and the examples of each command. The summaries and the flags are in the Go files.
 # A text is shown on a terminal and in docs/reference/commands.md, so it may use only backquotes and lists.
+# The examples are shown only on a terminal.
 causeway:
   text: |
     Most commands call the API of a running mirror, at --api or CAUSEWAY_API (default http://127.0.0.1:8080).

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -50,13 +52,16 @@ func TestCommandReferenceIsCurrent(t *testing.T) { // not parallel: other tests 
 	root := newRoot(io.Discard, io.Discard)
 	var page strings.Builder
 	page.WriteString(document(t, "internal/cli/testdata/commands-intro.txt"))
-	page.WriteString("\n## Shared flags\n")
+	page.WriteString("\n## Shared flags\n\nA command has the API flags and `--route`, unless its section lists its shared flags.\n")
 	sets := sharedFlags(t, root)
 	described := map[string]string{} // the anchor of each flag's description
 	for _, set := range sets {
 		fmt.Fprintf(&page, "\n### %s flags\n\n", set.name)
+		if set.name == mirrorFlags {
+			page.WriteString("Most of these flags set a key of the [configuration](configuration.md), which describes it.\n\n")
+		}
 		for _, f := range set.flags {
-			page.WriteString(flagLine(f))
+			page.WriteString(cmp.Or(keyLine(set, f), flagLine(f)))
 			described[flagLine(f)] = strings.ToLower(set.name) + "-flags"
 		}
 	}
@@ -73,6 +78,8 @@ func TestCommandReferenceIsCurrent(t *testing.T) { // not parallel: other tests 
 	testkit.Golden(t, "../../"+name, page.String())
 }
 
+const mirrorFlags = "Mirror"
+
 // flagSet holds flags that several commands have.
 type flagSet struct {
 	name  string
@@ -85,7 +92,7 @@ func sharedFlags(t *testing.T, root *cobra.Command) (sets []flagSet) {
 		{"API", "routes list", "api api-ca token-file config log-level log-format output"},
 		{"Read", "status", "route watch"},
 		{"Cutover", "failover", "route to topics dry-run accept timeout report yes"},
-		{"Mirror", "run", ""},
+		{mirrorFlags, "run", ""},
 	} {
 		cmd, _, err := root.Find(strings.Fields(row.command))
 		require.NoError(t, err)
@@ -117,7 +124,17 @@ func flagLine(f *pflag.Flag) string {
 	return fmt.Sprintf("- `%s`: %s\n", name, strings.Replace(usage, ", as "+value, "", 1))
 }
 
-// writeCommand writes the section of a command. The tag of its examples is its anchor, by which test/walkthrough runs them.
+// keyLine returns the line of a flag that sets a configuration key, or "" for any other flag.
+func keyLine(set flagSet, f *pflag.Flag) string {
+	for _, key := range new(config.File).Keys() {
+		if name, _, _ := key.Flag(); set.name == mirrorFlags && name == f.Name {
+			return fmt.Sprintf("- `--%s`: `%s`\n", name, key.Name)
+		}
+	}
+	return ""
+}
+
+// writeCommand writes the section of a command. The examples are only in the help, from which test/walkthrough runs them.
 func writeCommand(page io.Writer, cmd *cobra.Command, sets []flagSet, described map[string]string) {
 	path := strings.Fields(cmd.CommandPath())[1:]
 	fmt.Fprintf(page, "\n##%s %s\n", strings.Repeat("#", len(path)), strings.Join(path, " "))
@@ -129,7 +146,6 @@ func writeCommand(page io.Writer, cmd *cobra.Command, sets []flagSet, described 
 	}
 	addHelp(cmd)
 	fmt.Fprintf(page, "\n%s\n", strings.TrimSpace(strings.Replace(cmd.Long, "\n\n", ".\n", 1)))
-	fmt.Fprintf(page, "\n```sh test=%s%s\n```\n", strings.Join(path, "-"), strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
 
 	var shared, own []string
 	flags := visibleFlags(cmd)
@@ -151,7 +167,8 @@ func writeCommand(page io.Writer, cmd *cobra.Command, sets []flagSet, described 
 	if len(own) > 0 {
 		fmt.Fprintf(page, "\n%s", strings.Join(own, ""))
 	}
-	if len(shared) > 0 {
-		fmt.Fprintf(page, "\nShared flags: %s.\n", strings.Join(shared, ", "))
+	const usual = "[API](#api-flags), [`--route`](#cutover-flags)" // the introduction of the page states these
+	if list := strings.Join(shared, ", "); list != usual {
+		fmt.Fprintf(page, "\nShared flags: %s.\n", cmp.Or(list, "none"))
 	}
 }

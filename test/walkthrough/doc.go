@@ -13,7 +13,7 @@
 //   - test/gateway runs common Kafka clients through the gateway.
 //   - internal/cli parses every causeway command in every document.
 //   - The tests of internal/cli and internal/api run a few examples with different arguments:
-//     `offsets translate` from docs/reference/commands.md, and the two calls with a header from docs/reference/api.md.
+//     `offsets translate` from the help is one of them.
 //
 // No test runs examples that need Docker or systemd (docs/guides/deploy.md), or third-party tools (Kafka's tools
 // in docs/guides/two-way.md and in the migration guides).

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -20,21 +19,35 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// TestReferenceExamples runs the examples in docs/reference/commands.md and docs/reference/api.md.
+// helpExamples returns the examples in the help of a command, such as "topics add".
+func helpExamples(t *testing.T, s *site, name string) []harness.Step {
+	t.Helper()
+	_, rest, found := strings.Cut(s.Run(command("causeway "+name+" --help")), "\nExamples:\n")
+	require.True(t, found, "%s has no examples", name)
+	examples, _, _ := strings.Cut(rest, "\n\n")
+	var steps []harness.Step
+	for line := range strings.Lines(examples) {
+		steps = append(steps, command(strings.TrimSpace(line)))
+	}
+	return steps
+}
+
+// TestReferenceExamples runs the examples in the help, in docs/reference/commands.md and in docs/reference/api.md.
 func TestReferenceExamples(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "reference/commands.md", "kafka-a:9092", inMemory(t, "a", "orders"), "kafka-b:9092", inMemory(t, "b"),
 		"/var/lib/causeway", filepath.Join(t.TempDir(), "causeway-state"))
 	s.WriteFile("causeway.yaml", `route: {source: {bootstrap: ["kafka-a:9092"]}, target: {bootstrap: ["kafka-b:9092"]}, topics: {include: [orders]}}`)
-	runExamples := func(tags ...string) {
-		for _, tag := range tags {
-			s.step(tag)
+	runExamples := func(names ...string) {
+		for _, name := range names {
+			s.Run(helpExamples(t, s, name)...)
 		}
 	}
-	runExamples("version", "config-validate", "config-show")
-	s.Run(s.Block("check")[0])
+	runExamples("version", "config validate", "config show")
+	s.Run(helpExamples(t, s, "check")[0])
 
-	wait, mirrors := s.Block("wait"), s.Block("run")
+	wait := helpExamples(t, s, "wait")
+	mirrors := helpExamples(t, s, "run")
 	// Each example uses its own target cluster, because the last example needs an empty target.
 	for i, c := range mirrors[:2] {
 		run := s.start("mirror-"+strconv.Itoa(i), c.With("--listen 127.0.0.1:8080"), "kafka-b:9092", inMemory(t, "b"))
@@ -43,16 +56,15 @@ func TestReferenceExamples(t *testing.T) {
 	}
 	mirror := s.start("mirror", mirrors[2])
 	s.Run(wait...)
-	s.requireOutput(s.Block("status")[0], "(4 partitions)")
-	runExamples("routes-list", "routes-describe", "topics-list", "topics-describe", "partitions-list", "workers-list", "cutovers-list",
-		"gaps-list", "gateways-list", "schemas-list", "log-level-get", "verify")
-	reads := s.Block("events")
+	s.requireOutput(helpExamples(t, s, "status")[0], "(4 partitions)")
+	runExamples("routes list", "routes describe", "topics list", "topics describe", "partitions list", "workers list", "cutovers list",
+		"gaps list", "gateways list", "schemas list", "log-level get", "verify")
+	reads := helpExamples(t, s, "events")
 	s.Run(reads[0])
 
 	api := openDocument(t, "reference/api.md")
-	s.Run(api.Block("history")...)
-	s.Run(api.Block("lists")[:2]...) // skip the third call, which streams events; the test of `events --follow` covers it
-	s.Run(slices.Concat(api.Blocks("intro", 2)...)...)
+	s.Run(api.Block("lists")...)
+	s.Run(api.Block("intro")...)
 	s.requireOutput(reads[len(reads)-1], "orders")
 	mirror.Stop()
 
@@ -74,35 +86,35 @@ func TestProbeExample(t *testing.T) {
 	topic := kafkatest.Name(t, "orders")
 	s := newSite(t, "reference/commands.md", "kafka-a:9092", inMemory(t, "a", topic), "kafka-b:9092", target.Bootstrap()[0],
 		"--topics orders", "--topics "+topic+" --name "+kafkatest.Name(t, "mirror"))
-	s.Run(s.Block("check")[1:]...)
+	s.Run(helpExamples(t, s, "check")[1:]...)
 }
 
-// runChangeExamples runs the examples in docs/reference/commands.md that change a mirror, with the topic audit.
+// runChangeExamples runs the examples in the help that change a mirror, with the topic audit.
 func runChangeExamples(t *testing.T, s *site) {
 	t.Helper()
-	examples := openDocument(t, "reference/commands.md")
-	for _, row := range [][]string{ // the tag and additional flags, and then the start of each example's output
-		{"topics-add", "audit: added with 3 partitions"},
-		{"topics-expand", "audit: 3 partitions"},
-		{"topics-pause", "audit: paused"},
-		{"topics-resume", "audit: resumed"},
-		{"topics-limit", "audit: at most 5,000 records/s and 10MiB/s", "audit: no limit"},
-		{"partitions-move", "audit-0: pinned to mirror-1", "audit-0: unpinned"},
-		{"partitions-pause", "audit-1: paused"},
-		{"partitions-resume", "audit-1: resumed"},
-		{"partitions-limit", "audit-1: at most 64KiB/s"},
-		{"partitions-retry", "audit-2: retry requested"},
-		{"partitions-reset --yes", "audit-2: reset to earliest requested"},
-		{"offsets-export", "offsets.json:"},
-		{"offsets-import --yes", "offsets.json:"},
-		{"workers-drain", "mirror-1: draining"},
-		{"workers-enable", "mirror-1: enabled"},
+	for _, row := range [][]string{ // the command and additional flags, and then the start of each example's output
+		{"topics add", "audit: added with 3 partitions"},
+		{"topics expand", "audit: 3 partitions"},
+		{"topics pause", "audit: paused"},
+		{"topics resume", "audit: resumed"},
+		{"topics limit", "audit: at most 5,000 records/s and 10MiB/s", "audit: no limit"},
+		{"partitions move", "audit-0: pinned to mirror-1", "audit-0: unpinned"},
+		{"partitions pause", "audit-1: paused"},
+		{"partitions resume", "audit-1: resumed"},
+		{"partitions limit", "audit-1: at most 64KiB/s"},
+		{"partitions retry", "audit-2: retry requested"},
+		{"partitions reset --yes", "audit-2: reset to earliest requested"},
+		{"offsets export", "offsets.json:"},
+		{"offsets import --yes", "offsets.json:"},
+		{"workers drain", "mirror-1: draining"},
+		{"workers enable", "mirror-1: enabled"},
 		{"backup", "backup.json: 2 topics with 5 partitions written"},
-		{"topics-remove --yes", "audit: removed"},
+		{"topics remove --yes", "audit: removed"},
 		{"restore", "backup.json: restored 2 topics with 5 partitions"},
 	} {
-		tag, flags, _ := strings.Cut(row[0], " ")
-		for i, step := range examples.Block(tag) {
+		name, _, _ := strings.Cut(row[0], " --")
+		flags := strings.TrimPrefix(row[0], name)
+		for i, step := range helpExamples(t, s, name) {
 			step.Output = row[1+i]
 			s.Run(step.Replace("orders", "audit").With(flags))
 		}
