@@ -65,7 +65,7 @@ func (w *world) mayHaveExpired(t *topic, r *record) bool {
 
 // noteErasedKeys notes the records that the log cleaner of a cluster had removed because of a newer record, which the
 // cluster has now lost before it was mirrored. The key is then absent without a tombstone, and no offset shows that the
-// newer record has existed. See "What the offsets cannot show" in failure-policies.md.
+// newer record has existed. See "What the offsets cannot show" in limits.md.
 func (w *world) noteErasedKeys(t *topic, s *site, before *replica) {
 	for _, newer := range w.records {
 		if newer.topic != t.name || newer.origin != s || newer.copied || newer.aborted {

@@ -69,7 +69,7 @@ func countDifferences(active, standby *replica) []difference {
 	return []difference{found}
 }
 
-// clockSkew is how far the mirror allows the clock of a broker to be ahead; see failure-policies.md.
+// clockSkew is how far the mirror allows the clock of a broker to be ahead; see limits.md.
 const clockSkew = time.Minute
 
 // deletedOnStandby returns the records of the active cluster that precede the log start offset of the standby.

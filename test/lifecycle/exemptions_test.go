@@ -113,7 +113,7 @@ func exemptions() []exemption {
 			classes: "access-differs",
 			scope:   "the ACLs of the topics of one cutover",
 			report:  "a code for ACLs is accepted",
-			limit:   "guides/disaster-recovery.md#the-inventory",
+			limit:   "concepts/limits.md#what-a-failover-knows",
 			applies: func(w *world, _ flaw) bool { return w.hasAccepted(accessBlockers) },
 		},
 		{
@@ -121,7 +121,7 @@ func exemptions() []exemption {
 			classes: "write-to-standby writes-to-both-clusters stranded-message",
 			scope:   "the writes of one gateway, and all messages on the old cluster, until the clients have followed the switch",
 			report:  "an accepted gateway_unresponsive names the gateway, or an earlier cutover says that it stays removed",
-			limit:   "guides/client-switch.md#fail-over",
+			limit:   "concepts/limits.md#running-clients-in-a-failover",
 			applies: func(w *world, f flaw) bool {
 				return slices.ContainsFunc(w.gateways, func(g *gateway) bool {
 					return g.abandoned && (g.id == f.subject || f.message != nil)
@@ -135,7 +135,7 @@ func exemptions() []exemption {
 			classes: "duplicate",
 			scope:   "in a compacted or purged partition, the copies of the records from the event's first offset to its time",
 			report:  "the event duplicates_possible names the partition; without a kill, its reason is a failed comparison",
-			limit:   "concepts/failure-policies.md#duplicates-after-a-crash",
+			limit:   "concepts/limits.md#duplicates-after-a-crash",
 			applies: func(w *world, f flaw) bool {
 				return !f.isOriginal() && w.takeoverMayLackRecords(f.topic) && w.announcedDuplicate(f)
 			},
@@ -145,7 +145,7 @@ func exemptions() []exemption {
 			classes: "duplicate exact-status-repeats shifted-record-not-listed",
 			scope:   "all copies in a compacted topic whose former owner has stopped with batches in flight",
 			report:  "the event drain_incomplete; from 90 s after the lag, also duplicates_possible for the topic",
-			limit:   "concepts/failure-policies.md#rare-losses-and-duplicates",
+			limit:   "concepts/limits.md#rare-losses-and-duplicates",
 			applies: func(w *world, f flaw) bool { return !f.isOriginal() && w.repeatedByLateBatch(f.topic) },
 		},
 		{
@@ -164,7 +164,7 @@ func exemptions() []exemption {
 			classes: "lost-record without-topic",
 			scope:   "the partitions that the mirror has not seen, or whose source log has changed; see checkGaps",
 			report:  "the missing offsets are unknown",
-			limit:   "guides/disaster-recovery.md#fail-over",
+			limit:   "concepts/limits.md#what-a-failover-knows",
 			applies: func(_ *world, f flaw) bool {
 				_, listed := f.cutover.gaps[partitionID{f.topic.name, f.partition}]
 				changed := f.topic.had("deleted-active", "lost-newest-active")
@@ -183,7 +183,7 @@ func exemptions() []exemption {
 			classes: "lost-copy-skipped",
 			scope:   "the copies that the standby has lost, in a run with a kill",
 			report:  "a gap of the kind skipped has the record",
-			limit:   "concepts/failure-policies.md#changes-to-a-target-topic",
+			limit:   "concepts/limits.md#rare-losses-and-duplicates",
 			applies: func(w *world, _ flaw) bool { return w.crashed },
 		},
 		{
@@ -191,7 +191,7 @@ func exemptions() []exemption {
 			classes: "export-has-mirrored-record listed-in-compacted-gap",
 			scope:   "the exported or listed records of a topic",
 			report:  "a gap of the topic is inexact",
-			limit:   "guides/disaster-recovery.md#known-gaps",
+			limit:   "concepts/failure-policies.md#known-gaps",
 			applies: func(w *world, f flaw) bool { return w.hasInexactGap(f.topic) },
 		},
 		{
@@ -199,7 +199,7 @@ func exemptions() []exemption {
 			classes: "group-skips",
 			scope:   "in a failover, the partitions of a group that has had a consumer on the standby",
 			report:  "the warning group_skips_records names the group",
-			limit:   "guides/consumer-groups.md#cutovers",
+			limit:   "concepts/limits.md#consumer-groups-in-a-failover",
 			applies: func(w *world, f flaw) bool {
 				warned := f.cutover.warnsOfGroup(f.subject, groupSkips)
 				return f.cutover.kind == failover && w.usedStandby(f.topic, f.subject) && warned
@@ -210,7 +210,7 @@ func exemptions() []exemption {
 			classes: "offsets-differ-without-cause",
 			scope:   "a topic whose offsets a fault or a mistake may have shifted",
 			report:  "the status lists the shifted offsets; checkOffsets checks that",
-			limit:   "guides/preserve-offsets.md#when-offsets-differ",
+			limit:   "concepts/limits.md#identical-offsets",
 			applies: func(w *world, f flaw) bool { return w.offsetsMayDiffer(f.topic) },
 		},
 
@@ -219,21 +219,21 @@ func exemptions() []exemption {
 			name:    "trial-looks-like-move",
 			classes: skipClasses,
 			scope:   "the records that a group has read on the standby around an outage, or after it had left the active cluster",
-			limit:   "guides/consumer-groups.md#limits",
+			limit:   "concepts/limits.md#consumer-groups-in-a-failover",
 			applies: func(w *world, f flaw) bool { return w.readAfterApparentMove(f.topic, f.subject, f.record) },
 		},
 		{
 			name:    "group-newer-than-sync",
 			classes: "group-skips",
 			scope:   "in a failover, the partitions of a group that has started since the mirror last settled",
-			limit:   "guides/consumer-groups.md#limits",
+			limit:   "concepts/limits.md#consumer-groups-in-a-failover",
 			applies: func(_ *world, f flaw) bool { return f.cutover.kind == failover && !f.topic.groups[f.subject].known },
 		},
 		{
 			name:    "group-rewound",
 			classes: "group-skips",
 			scope:   "in a failover, the partitions with a synced offset of a group that was reset since the mirror last settled",
-			limit:   "guides/consumer-groups.md#limits",
+			limit:   "concepts/limits.md#consumer-groups-in-a-failover",
 			applies: func(_ *world, f flaw) bool {
 				_, synced := f.topic.on[f.topic.active.other].partition(f.partition).commits[f.subject]
 				return f.cutover.kind == failover && synced && f.topic.groups[f.subject].rewound
@@ -243,7 +243,7 @@ func exemptions() []exemption {
 			name:    "group-unknown-to-leader",
 			classes: "group-skips",
 			scope:   "in a failover, a topic that the standby has lost, if the leader has never reached the source",
-			limit:   "guides/consumer-groups.md#limits",
+			limit:   "concepts/limits.md#consumer-groups-in-a-failover",
 			applies: func(w *world, f flaw) bool {
 				return f.cutover.kind == failover && w.unknownToLeader(f.topic, f.subject)
 			},
@@ -252,42 +252,42 @@ func exemptions() []exemption {
 			name:    "repeats-after-a-wrong-write",
 			classes: "ready-but-group-repeats",
 			scope:   "a topic to which an application has written on the wrong cluster",
-			limit:   "guides/consumer-groups.md#limits",
+			limit:   "concepts/limits.md#assumptions-about-a-standby",
 			applies: afterEvents("written"),
 		},
 		{
 			name:    "in-flight-at-failover",
 			classes: "message-stored-twice message-reordered repeats",
 			scope:   "the messages that were in flight during a failover, or while a gateway was left behind",
-			limit:   "guides/client-switch.md#fail-over",
+			limit:   "concepts/limits.md#running-clients-in-a-failover",
 			applies: func(_ *world, f flaw) bool { return f.message.unplanned },
 		},
 		{
 			name:    "failover-before-sync",
 			classes: "access-differs cutover-hides missing-0-is-false",
 			scope:   "the topics of a failover that follows a change or a second fault before the mirror has settled",
-			limit:   "guides/disaster-recovery.md#limits",
+			limit:   "concepts/limits.md#what-a-failover-knows",
 			applies: func(_ *world, f flaw) bool { return f.cutover.kind == failover && !f.cutover.synced },
 		},
 		{
 			name:    "lost-fence",
 			classes: "mirrored-to-active",
 			scope:   "the records from before a cutover whose producer ID has lost its fence in that partition",
-			limit:   "guides/disaster-recovery.md#frozen-workers",
+			limit:   "concepts/limits.md#frozen-workers",
 			applies: func(_ *world, f flaw) bool { return f.topic.passedLostFence(f.partition, entry{f.record, f.offset}) },
 		},
 		{
 			name:    "record-just-before-deletion",
 			classes: "record-destroyed timestamp-destroyed",
 			scope:   "a record that became the only copy within the raceWindow before a rebuild deleted it",
-			limit:   "reference/acls.md#irreversible-operations",
+			limit:   "concepts/limits.md#rebuilds",
 			applies: func(_ *world, f flaw) bool { return f.during.end.Sub(f.during.start) <= raceWindow },
 		},
 		{
 			name:    "deletion-like-retention",
 			classes: hidingClasses,
 			scope:   "the deleted copies under retention.bytes, or within clockSkew of retention.ms or older",
-			limit:   "concepts/failure-policies.md#what-the-offsets-cannot-show",
+			limit:   "concepts/limits.md#what-the-offsets-cannot-show",
 			applies: func(_ *world, f flaw) bool {
 				return f.subject == targetDeletedRecords && f.topic.retentionExplains(f.record)
 			},
@@ -296,7 +296,7 @@ func exemptions() []exemption {
 			name:    "erased-key",
 			classes: hidingClasses,
 			scope:   "a key whose old value a cluster has compacted, and whose new value that cluster has then lost",
-			limit:   "concepts/failure-policies.md#what-the-offsets-cannot-show",
+			limit:   "concepts/limits.md#what-the-offsets-cannot-show",
 			applies: func(_ *world, f flaw) bool {
 				return f.subject == keysDiffer && f.record != nil && f.topic.isErased(f.record, f.site)
 			},
@@ -305,7 +305,7 @@ func exemptions() []exemption {
 			name:    "verify-after-failback",
 			classes: "verify-rejects-correct-copy",
 			scope:   "a topic with records from b to which a filter, added headers or LogAppendTime would apply",
-			limit:   "guides/troubleshooting.md#the-target-differs-from-the-source",
+			limit:   "concepts/limits.md#failbacks",
 			applies: func(w *world, f flaw) bool { return w.differsInReverse(f.topic) },
 		},
 

@@ -283,7 +283,7 @@ const settleTime = 25 * time.Second
 // settle lets time pass, after which the status must be up to date.
 //
 // If the source has removed records that were copied after the checkpoint, a takeover waits a minute for them, because a
-// lagging high watermark looks the same. See "Duplicates after a crash" in failure-policies.md.
+// lagging high watermark looks the same. See "Duplicates after a crash" in limits.md.
 func (w *world) settle() status {
 	status := w.settleOnce()
 	hasCause := func(t *topic) bool { return w.takeoverMayLackRecords(t) || w.repeatedByLateBatch(t) }

@@ -1024,7 +1024,7 @@ func (w *world) offsetsMayDiffer(t *topic) bool {
 
 // repeatedByTakeover reports whether a worker could not compare the records after its checkpoint, because a cluster may have
 // removed them. The worker copies them again, at higher offsets, and must report that. See "Duplicates after a crash" in
-// failure-policies.md.
+// limits.md.
 func (w *world) repeatedByTakeover(t *topic) bool {
 	return w.takeoverMayLackRecords(t) && w.reportedUnmatchedRecords(t) || w.repeatedByLateBatch(t)
 }

@@ -202,7 +202,7 @@ func generate(seed uint64) scenario {
 }
 
 // withinAssumptions keeps either the losses on the standby of a topic, or the writes of other producers there. Causeway can
-// miss a loss whose offsets another producer has filled (docs/concepts/guarantees.md).
+// miss a loss whose offsets another producer has filled (docs/concepts/limits.md).
 func withinAssumptions(s scenario, seed uint64) scenario {
 	random := rand.New(rand.NewPCG(seed, 9))
 	for _, topic := range []string{"t1", "t2", "t3"} {

@@ -12,8 +12,8 @@
 //   - test/journeys runs the README on the simulated clock, and its mirror and failover on real brokers.
 //   - test/gateway runs common Kafka clients through the gateway.
 //   - internal/cli parses every causeway command in every document.
-//   - The tests of internal/cli and internal/api run a few examples with different arguments:
-//     `offsets translate` from the help is one of them.
+//   - The tests of internal/cli and internal/api run a few examples with different arguments, such as
+//     `offsets translate` from the help.
 //
 // No test runs examples that need Docker or systemd (docs/guides/deploy.md), or third-party tools (Kafka's tools
 // in docs/guides/two-way.md and in the migration guides).
