@@ -63,7 +63,7 @@ func (t *Term) jobs(cfg *Config, deps *Deps) []namedJob {
 		{"cutovers", deps.Jobs.Cutovers},
 		{"inventory", deps.Jobs.Inventory},
 		{"keys", deps.Jobs.Keys},
-		{"lineage", deps.Jobs.LineageRenewal},
+		{"markers", deps.Jobs.LineageRenewal},
 		{"groups", deps.Jobs.GroupSync},
 		{"sync", deps.Jobs.ConfigSync},
 		{"schemas", deps.Jobs.SchemaSync},

@@ -37,7 +37,7 @@ type Config struct {
 	// Shared declares that other routes or producers also write to the target topics. Such topics are
 	// [copy-only](../concepts/how-it-works.md#copy-only-topics). A rule can set it for single topics.
 	Shared bool `yaml:"shared" reload:"route worker controller" flag:"shared-topics" help:"other routes or producers also write to the target topics, so they are only copied and have no cutover"`
-	// Rules is an ordered list of [topic rules](../guides/topic-rules.md). For each setting, the first matching rule that
+	// Rules is an ordered list of [topic rules](../guides/routes.md#topic-rules). For each setting, the first matching rule that
 	// has it applies.
 	Rules []Rule `yaml:"rules" reload:"route worker controller"`
 

@@ -1,4 +1,4 @@
-# See docs/guides/helm.md. values.schema.json validates these values, including every key of config.
+# See docs/guides/deploy.md#helm. values.schema.json validates these values, including every key of config.
 
 # run: one Deployment of `causeway run`, which keeps its state in Kafka.
 # cluster: controllers and workers, which keep their state in Kafka, or in config.coordination.zookeeper if that is set.
@@ -68,7 +68,7 @@ worker: # the pods that mirror; `mode: standalone` uses only worker.resources
 standalone:
   storage: {size: 1Gi, className: ""} # for checkpoints and spilled data
 
-# A proxy that exposes a Kafka cluster at a single address. See docs/guides/gateway.md.
+# A proxy that exposes a Kafka cluster at a single address. See docs/guides/client-switch.md.
 gateway:
   enabled: false # true deploys it alongside the mirror; gateway mode always deploys it
   replicas: 2
@@ -126,7 +126,7 @@ auth:
   secret: ""
   key: token
   protectReads: false # true also requires a token for reads and metrics
-  # Named tokens for people, tools and gateways (docs/guides/api-access.md). The role is viewer, operator or gateway.
+  # Named tokens for people, tools and gateways (docs/guides/security.md#protect-the-api). The role is viewer, operator or gateway.
   tokens: []
   #  - {name: on-call, role: operator, secret: causeway-on-call, key: token}
 

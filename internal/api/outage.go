@@ -14,7 +14,7 @@ import (
 const CodeStateUnavailable = string(status.StateUnavailable)
 
 const outageAdvice = "No cutover can run until it is back. If it is lost with the active cluster, stop all controllers " +
-	"and workers, and start the clients on the standby: see docs/guides/zookeeper-lost.md"
+	"and workers, and start the clients on the standby: see docs/guides/zookeeper.md#if-zookeeper-is-lost-with-sjc1"
 
 // outagePoll is how often a running request checks for an outage. A faster request does not need ZooKeeper.
 const outagePoll = time.Second

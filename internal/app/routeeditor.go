@@ -59,7 +59,7 @@ func (e *routeEditor) catalogFor(ctx context.Context, spec *route.Spec) (*catalo
 		switch err := e.reader.readNow(ctx, c); {
 		case errors.Is(err, kerr.TopicAuthorizationFailed):
 			return nil, fmt.Errorf("%w: a route keeps its state on its target; "+
-				"grant the ACLs in docs/guides/run.md#prerequisites: %w", route.ErrInvalid, err)
+				"grant the ACLs in docs/guides/deploy.md#prerequisites: %w", route.ErrInvalid, err)
 		case err != nil && !errors.Is(err, ErrNoState) && !errors.Is(err, errNoTarget):
 			return nil, err
 		}

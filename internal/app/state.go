@@ -90,7 +90,7 @@ func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig
 	log = log.Named("coordination")
 	if node.Worker && f.Worker.Spill.MaxBytes > 0 && stateOnTarget(f) {
 		log.Warn("the state topic is on the target, so a process that starts during a target outage cannot spill; " +
-			"see docs/guides/spill.md")
+			"see docs/guides/production.md#spill-to-disk")
 	}
 	node.Host = config.HostName("", "")
 	node.ForgetAfter = coordination.DefaultNodeConfig().ForgetAfter

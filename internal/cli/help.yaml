@@ -300,7 +300,7 @@ causeway state remove:
   text: |
     Pass the file or the flags with which the mirror has run. The command deletes the state topics and the groups of the
     mirror, and restores the topic configs that only a standby needs. The mirror cannot continue afterwards. The offsets
-    and the ACLs of applications stay. If a cluster is unreachable, repeat the command later. See docs/guides/remove.md.
+    and the ACLs of applications stay. If a cluster is unreachable, repeat the command later. See docs/guides/operations.md#remove-a-mirror.
   examples: |
     causeway state remove --config causeway.yaml --dry-run
     causeway state remove --source kafka-a:9092 --target kafka-b:9092 --topics orders --yes

@@ -22,14 +22,14 @@ import (
 const referenceHead = "# Configuration\n\n" +
 	"<!-- Generated from the field comments by `go test ./internal/config -run Reference -update`. -->\n\n" +
 	"This page lists every key of the YAML file that `causeway run`, workers and controllers read with `--config`.\n" +
-	"`causeway config show` prints the effective values. The gateway has [its own file](../guides/gateway.md#configuration-file).\n\n" +
+	"`causeway config show` prints the effective values. The gateway has [its own file](../guides/client-switch.md#configuration-file).\n\n" +
 	"- An unknown key is an error.\n" +
 	"- `${NAME}` in a value is replaced with the environment variable `NAME`. With `${NAME:?}`, an empty variable is an error.\n" +
 	"- A list item that is only `${NAME}` becomes one item for each comma-separated part of the variable, as in a flag.\n" +
 	"- A size is a number of bytes, or a number with a unit, such as `256MiB`. A duration has a unit, such as `30s`.\n" +
 	"- A secret is a string that is masked in all output.\n" +
 	"- If no default is shown, it is empty or false.\n" +
-	"- SIGHUP [reloads](../guides/operations.md#reloading-the-configuration) the keys that are marked as reloadable. Other changes need a restart.\n"
+	"- SIGHUP [reloads](../guides/operations.md#change-the-configuration) the keys that are marked as reloadable. Other changes need a restart.\n"
 
 const advancedHead = "\n## Advanced\n\n" +
 	"These keys tune the capacities and thresholds of the spill queue. The defaults suit most mirrors.\n\n" + tableHead

@@ -50,17 +50,17 @@ type RouteSettings struct {
 	// with the first codec in the list. An empty list accepts all codecs.
 	TargetCodecs []string `yaml:"target_codecs" flag:"target-codecs CODEC,..." help:"compression codecs that the target accepts, as CODEC,...; other batches are recompressed with the first one"`
 	// How to handle a replication loop: `refuse` does not mirror the topic, and `drop` adds a
-	// [header](../guides/two-way.md#use-the-same-topic-name) to each record, and skips those that came from the target.
+	// [header](../guides/routes.md#use-the-same-topic-name) to each record, and skips those that came from the target.
 	Loops  string `yaml:"loops" fingerprint:"true" default:"refuse" oneof:"refuse drop"`
 	Limits Limits `yaml:"limits"`
 
-	// Give records the [same offsets](../guides/preserve-offsets.md) on the target as on the source. A topic with
+	// Give records the [same offsets](../guides/standby.md#identical-offsets) on the target as on the source. A topic with
 	// transactions, compaction or a filter needs an ACL on the target cluster.
 	PreserveOffsets bool `yaml:"preserve_offsets" fingerprint:"true" flag:"preserve-offsets" help:"give records the same offsets on the target as on the source"`
 	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
 	TransactionStallTimeout yamlconf.Duration `yaml:"transaction_stall_timeout" default:"30s" above:"0s" reload:"worker"`
 	// A consumer group on the source to which the mirror [commits its
-	// progress](../concepts/lag.md#show-the-lag-in-kafkas-tools), so that Kafka's tools show its lag. No consumer may use
+	// progress](../guides/monitoring.md#show-the-lag-in-kafkas-tools), so that Kafka's tools show its lag. No consumer may use
 	// the group. Empty disables the commits.
 	ProgressGroup string `yaml:"progress_group" flag:"progress-group GROUP" help:"commit the mirror's progress to this consumer GROUP on the source, so that Kafka's tools show its lag"`
 }
@@ -72,12 +72,12 @@ const LoopsDrop = "drop"
 // Sync defines what the route copies in addition to records.
 type Sync struct {
 	Groups  GroupSync          `yaml:"groups"`
-	Configs topicconfig.Policy `yaml:"configs"` // which [topic configs](../guides/topic-configs.md) are copied, synced and compared
+	Configs topicconfig.Policy `yaml:"configs"` // which [topic configs](../guides/standby.md#topic-configs) are copied, synced and compared
 	ACLs    ACLSync            `yaml:"acls"`
 	Schemas SchemaSync         `yaml:"schemas"`
 }
 
-// Readiness configures the [failover readiness](../guides/disaster-recovery.md#the-inventory).
+// Readiness configures the [failover readiness](../guides/dr-test.md#check-the-readiness).
 type Readiness struct {
 	// Items of the inventory that a failover need not cover, each as a [condition](runbook.md) or as
 	// `CONDITION:PATTERN`, such as `group_not_selected:test-.*`. A pattern (RE2) must match the whole subject.
@@ -106,22 +106,22 @@ func (r Readiness) Ignored() ([]status.Ignore, error) {
 	return all, errors.Join(errs...)
 }
 
-// ACLSync configures [ACL sync](../guides/acl-sync.md).
+// ACLSync configures [ACL sync](../guides/standby.md#acls).
 type ACLSync struct {
 	// Whether to copy the ACLs of mirrored topics and of consumer groups to the target. A cutover adds those of
 	// transactional IDs.
 	Enabled bool `yaml:"enabled" flag:"sync-acls" help:"copy topic and group ACLs to the target; write permissions are withheld"`
 }
 
-// GroupSync selects the consumer groups whose [offsets are synced](../guides/consumer-groups.md) to the target.
+// GroupSync selects the consumer groups whose [offsets are synced](../guides/standby.md#consumer-groups) to the target.
 type GroupSync struct {
 	// Patterns (RE2) of the groups to sync; a pattern must match the whole name; if empty, group sync is off.
 	Include []string `yaml:"include" reload:"controller" flag:"groups REGEX,..." help:"consumer groups whose offsets are synced to the target, as REGEX,... (RE2; must match the whole name)"`
-	// Patterns of groups that [stay at their site](../guides/consumer-groups.md#groups-that-stay-at-their-site). They are not
+	// Patterns of groups that [stay at their site](../guides/standby.md#groups-that-stay-at-their-site). They are not
 	// synced, even if they are included, and neither the status nor a cutover reports them.
 	Exclude []string `yaml:"exclude" reload:"controller"`
 	// The topics that groups write, as {GROUP_PATTERN: [TOPIC_PATTERN]}. A commit of such a group is synced only after these
-	// topics are [mirrored up to the time of the commit](../guides/consumer-groups.md#groups-that-write-topics).
+	// topics are [mirrored up to the time of the commit](../guides/applications.md#groups-that-write-topics).
 	Outputs map[string][]string `yaml:"outputs"`
 	// How often the offsets are synced. The minimum keeps a typo from overloading the group coordinators.
 	Interval yamlconf.Duration `yaml:"interval" default:"5s" min:"100ms" flag:"sync-interval" help:"how often the offsets of consumer groups are synced"`
@@ -184,7 +184,7 @@ func (t Topics) AddsPartitions() bool {
 
 // RuntimeRoutes limits the routes that are added at run time.
 type RuntimeRoutes struct {
-	// The clusters and topics that [routes added at run time](../guides/api-access.md#stored-state) may use. If unset,
+	// The clusters and topics that [routes added at run time](../guides/security.md#stored-state) may use. If unset,
 	// these are the directions of the file's routes without their excluded topics, and the failback of promoted topics.
 	// An empty list allows nothing.
 	Allow AllowList `yaml:"allow,omitempty" reload:"process"`
@@ -303,7 +303,7 @@ func (s *Spill) Limits() queue.Limits {
 
 // Coordination configures how workers and controllers coordinate.
 type Coordination struct {
-	// [kafka](../guides/run.md), zookeeper or local. If empty, `causeway run` uses local if offsets.dir is set, and otherwise
+	// [kafka](../guides/deploy.md), zookeeper or local. If empty, `causeway run` uses local if offsets.dir is set, and otherwise
 	// kafka. The other programs use zookeeper.
 	Backend string `yaml:"backend"`
 	// The name of the deployment with the kafka backend; each deployment needs its own.
@@ -339,11 +339,11 @@ type Offsets struct {
 	ZooKeeper string `yaml:"zookeeper"`
 	// The consumer group name for the checkpoints; defaults to causeway-SOURCE-TARGET, with the cluster names.
 	Group string `yaml:"group"`
-	// The [state directory](../guides/run.md#keep-the-state-in-a-directory) of `causeway run`. Setting it selects the
+	// The [state directory](../guides/deploy.md#keep-the-state-in-a-directory) of `causeway run`. Setting it selects the
 	// local backend, with which it defaults to ./causeway-state.
 	Dir string `yaml:"dir" flag:"state DIR" help:"local directory DIR that holds the state of a single process (default: the state is in Kafka)"`
 	// The connection string for checkpoints by the name of the source cluster, as in
-	// [federated uReplicator](../guides/migrate-federated.md). It overrides offsets.zookeeper for the routes from that
+	// [federated uReplicator](../guides/migrate-from-ureplicator.md#federated-mode). It overrides offsets.zookeeper for the routes from that
 	// cluster.
 	BySource map[string]string `yaml:"zookeeper_by_source,omitempty"`
 

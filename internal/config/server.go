@@ -28,9 +28,9 @@ type Server struct {
 	TLS       ServerTLS  `yaml:"tls"`
 	Auth      ServerAuth `yaml:"auth"`
 	// Reject all write requests, even with a valid token, and run [only what the file
-	// defines](../guides/api-access.md#stored-state).
+	// defines](../guides/security.md#stored-state).
 	ReadOnly bool `yaml:"read_only"`
-	// Serve [profiles](../guides/troubleshooting.md#profiles) at /debug/pprof/ to requests that have an operator token.
+	// Serve [profiles](../guides/troubleshooting.md#collect-a-support-bundle) at /debug/pprof/ to requests that have an operator token.
 	Pprof bool `yaml:"pprof"`
 	// Export a series for each partition in all [metrics](metrics.md) that have the label partition, and not only in
 	// causeway_lag_records.
@@ -64,7 +64,7 @@ type ServerAuth struct {
 	// A file with the token that the processes of the deployment send to each other. It has the operator role. The
 	// default is the first operator token in tokens.
 	TokenFile string `yaml:"token_file"`
-	// [Named tokens](../guides/api-access.md), each with a name, a role and a token_file.
+	// [Named tokens](../guides/security.md#protect-the-api), each with a name, a role and a token_file.
 	Tokens []NamedToken `yaml:"tokens"`
 	// Also require a token for reads and /metrics, but not for health probes.
 	ProtectReads bool `yaml:"protect_reads"`

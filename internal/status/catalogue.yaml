@@ -103,7 +103,7 @@
   remedy: >-
     Repair the state topic's cluster, the state directory or ZooKeeper, as the message says. No cutover can run until then. If
     ZooKeeper is lost with the active cluster, stop all controllers and workers, and start the clients on the standby: see
-    docs/guides/zookeeper-lost.md.
+    docs/guides/zookeeper.md#if-zookeeper-is-lost-with-sjc1.
   state: degraded
   records: true
   explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, inventory_unknown,
@@ -1262,7 +1262,7 @@
   summary: share groups would have no offsets on {target}
   remedy: >-
     Share groups are not synced. Before the group starts on {target}, set its start offsets there with
-    `kafka-share-groups.sh --reset-offsets` (see docs/guides/consumer-groups.md#share-groups).
+    `kafka-share-groups.sh --reset-offsets` (see docs/guides/standby.md#share-groups).
     `share.auto.offset.reset=earliest` also skips no record, but repeats all finished work. Then add the group to
     `route.readiness.ignore`.
   ignorable: true

@@ -12,7 +12,7 @@
       summary: No target broker responds.
       action: >-
         Restore the cluster or the connection; `causeway check` tests it. Do not restart the processes. No record is lost
-        while the source retains it. For a long outage, see [Spill](../guides/spill.md).
+        while the source retains it. For a long outage, see [Spill](../guides/production.md#spill-to-disk).
     - name: cluster_degraded
       summary: A broker is down, partitions have no leader or are below `min.insync.replicas`, or requests fail.
       action: >-
@@ -22,7 +22,7 @@
       summary: The mirror cannot read or write its stored state.
       action: >-
         Repair the state topic's cluster, the state directory or ZooKeeper. If the state is lost, run `causeway restore FILE`. If
-        ZooKeeper is lost with the active cluster, [recover without it](../guides/zookeeper-lost.md).
+        ZooKeeper is lost with the active cluster, [recover without it](../guides/zookeeper.md#if-zookeeper-is-lost-with-sjc1).
     - name: process_missing
       summary: The route has no leader, or partitions have no responsive worker.
       action: Start the missing process, or read its log. `causeway workers list` shows the workers.
@@ -97,7 +97,7 @@
       summary: Groups would have no offsets on the standby.
       action: >-
         Add them to `route.sync.groups.include`, or to `exclude` if they stay at their site.
-        Share groups are not synced; [set their start offsets](../guides/consumer-groups.md#share-groups).
+        Share groups are not synced; [set their start offsets](../guides/standby.md#share-groups).
     - name: group_skips_records
       summary: Consumer groups would skip records on the standby, or might.
       action: "`causeway groups describe GROUP` shows the cause for each partition. Resolve it before a cutover."
@@ -108,7 +108,7 @@
       summary: The standby would lock applications out, or would not deny what the source denies.
       action: >-
         Correct its ACLs, or set `route.sync.acls.enabled`. If
-        [another tool keeps deleting them](../guides/acl-sync.md#another-tool-manages-the-acls), declare them in that tool.
+        [another tool keeps deleting them](../guides/standby.md#another-tool-manages-the-acls), declare them in that tool.
     - name: scram_user_missing
       summary: The standby lacks SCRAM credentials.
       action: Create them with `kafka-configs.sh`. Kafka does not reveal passwords, so they cannot be synced.
@@ -116,7 +116,7 @@
       summary: The mirror cannot read some groups, configs, ACLs, users or quotas, or Kafka's ACLs do not show all access.
       action: >-
         Grant the ACLs that `causeway check` lists. If a cluster does not offer the request, or
-        [access was not checked](../guides/acl-sync.md#access-that-is-not-checked), compare the items yourself, and ignore them.
+        [access was not checked](../guides/standby.md#access-that-is-not-checked), compare the items yourself, and ignore them.
     - name: dependency_not_mirrored
       summary: Applications also use topics that have no standby under the same name.
       action: Mirror those topics too, and move all topics of an application together.

@@ -49,7 +49,7 @@ var metricSections = []metricSection{
 	},
 	{
 		title: "Consumer group sync", prefixes: "group_sync", optional: true,
-		intro: "The leader exports these metrics if [group sync](../guides/consumer-groups.md) is on.",
+		intro: "The leader exports these metrics if [group sync](../guides/standby.md#consumer-groups) is on.",
 	},
 	{
 		title: "Topic config and ACL sync", prefixes: "sync", optional: true,
@@ -75,7 +75,7 @@ var metricSections = []metricSection{
 	},
 	{
 		title: "Gateway", prefixes: "gateway_", optional: true,
-		intro: "A [gateway](../guides/gateway.md) exports these metrics with `--metrics`. Those about switches also need `--api`.",
+		intro: "A [gateway](../guides/client-switch.md) exports these metrics with `--metrics`. Those about switches also need `--api`.",
 	},
 	{
 		title: "ZooKeeper", prefixes: "helix|controller_leader", optional: true,

@@ -42,7 +42,7 @@ func TestRunGuide(t *testing.T) {
 	s.Run(command("causeway backup --file backup.json"))
 
 	target.DeleteTopic(t, "__causeway-state-"+name)
-	const hint = "docs/guides/backup.md#repair-the-state-topic"
+	const hint = "docs/guides/operations.md#repair-the-state-topic"
 	s.api.AwaitBody("/readyz", http.StatusServiceUnavailable, hint)
 	s.awaitAPI("/api/v1/status", hint)
 	first.AwaitLog(hint)

@@ -101,7 +101,7 @@ func (p *checker) checkStateTopic(ctx context.Context, side *clusterInfo) {
 	if err := stateTopicError(ctx, side, name, topic); err != nil {
 		at.Severity = Error
 		at.Reason = err.Error()
-		at.Fix = "see docs/guides/backup.md#repair-the-state-topic"
+		at.Fix = "see docs/guides/operations.md#repair-the-state-topic"
 	}
 	p.add(at)
 }

@@ -62,7 +62,7 @@ func (s *source) addResource(resource element) {
 		case securityField.MatchString(field):
 			s.add(Note{Unconverted, field, "is not supported; docs/guides/security.md lists the supported settings"})
 		default:
-			s.add(Note{Difference, field, "is not converted; docs/guides/helm.md lists the values of the chart"})
+			s.add(Note{Difference, field, "is not converted; docs/guides/deploy.md#helm lists the values of the chart"})
 		}
 	}
 }

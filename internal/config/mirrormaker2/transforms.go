@@ -53,7 +53,7 @@ func (f flow) convertRouters(section *topics, prefix string) {
 	}
 	if invalid, ok := errors.AsType[*propertyError](err); ok {
 		f.note(Unconverted, invalid.key, invalid.Error()+"; replace "+rewriteTag+" in topics.rename, and add topics.rules, "+
-			"so that each topic gets the name that has its records now (see docs/guides/topic-rules.md)")
+			"so that each topic gets the name that has its records now (see docs/guides/routes.md#topic-rules)")
 		section.Rename = rewriteTag
 		return
 	}

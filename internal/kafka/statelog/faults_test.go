@@ -458,7 +458,7 @@ func TestReaderLeavesAFormerLeaderThatHangs(t *testing.T) {
 
 func TestAdviceDependsOnTheDamage(t *testing.T) {
 	t.Parallel()
-	const restart, restore = "restart all", "docs/guides/backup.md"
+	const restart, restore = "restart all", "docs/guides/operations.md"
 	for name, c := range map[string]struct {
 		damage func(*embedded) error
 		advice string

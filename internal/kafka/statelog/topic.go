@@ -117,7 +117,7 @@ const (
 	wasRecreated      = "was deleted and created again"
 	lacksFirstRecords = "no longer has its first records, because they were deleted"
 	repair            = "stop all processes, and follow " + repairGuide
-	repairGuide       = "docs/guides/backup.md#repair-the-state-topic"
+	repairGuide       = "docs/guides/operations.md#repair-the-state-topic"
 )
 
 // lost returns the error for a topic that has lost old records, and therefore any part of the state.

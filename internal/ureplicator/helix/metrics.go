@@ -23,7 +23,7 @@ func newParticipantMetrics(reg prometheus.Registerer) *participantMetrics {
 		messages: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_helix_messages_total",
 			Help: "Helix messages read: run, discarded, or left in the queue.",
-		}, []string{"action"}),
+		}, []string{"verdict"}),
 		commits: factory.NewCounter(prometheus.CounterOpts{
 			Name: "causeway_helix_commits_total",
 			Help: "ZooKeeper transactions in which this instance wrote the current states of its partitions.",

@@ -64,7 +64,7 @@ func (d *Deployment) Reach(ctx context.Context) error {
 	if err = session.Wait(limited, nil); err == nil || ctx.Err() != nil {
 		return err
 	}
-	return fmt.Errorf("%w; restore it, and repeat the command. If it is lost, see docs/guides/zookeeper-lost.md",
+	return fmt.Errorf("%w; restore it, and repeat the command. If it is lost, see docs/guides/zookeeper.md#if-zookeeper-is-lost-with-sjc1",
 		unreachable(d.tree.Address, session))
 }
 
