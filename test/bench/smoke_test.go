@@ -110,3 +110,17 @@ func TestClusterOnRealBroker(t *testing.T) {
 		l.requireNoTopics(ctx, t, prefix)
 	}
 }
+
+func TestCompanyIsPromoted(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	l := &testEnv{opts: options{quick: true, limit: testkit.Timeout}, stdout: t.Output(), dir: t.TempDir()}
+	require.NoError(t, l.build(t.Context(), "cmd/causeway"))
+
+	rep, err := l.company(t.Context())
+	require.NoError(t, err)
+	require.Len(t, rep.results.rows, 2)
+	for _, row := range rep.results.rows {
+		require.NotEqual(t, "0.0", row[4], "the command must tell the operator to start the clients")
+	}
+}
