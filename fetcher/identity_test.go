@@ -6,10 +6,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestCompactionIsNoEvidenceOfAnotherLog(t *testing.T) {
@@ -104,4 +108,22 @@ func TestShortPauseAtTheLogEndNeedsAReread(t *testing.T) {
 	id.pausedAtLogEnd()
 	id.hotFetch(now, time.Second)
 	require.True(t, id.nextReread(50).active)
+}
+
+// A recreated topic would otherwise be missed if the process froze after an empty response.
+func TestPartitionWithoutTopicIDIsPlannedBeforeEachFetch(t *testing.T) {
+	t.Parallel()
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_7_0()))
+	cfg := fast()
+	cfg.ColdAfter = time.Hour
+	cfg.HotIdleWait = time.Millisecond
+	r := newRig(t, kc, cfg, 64<<20)
+	lane := newLane(0)
+	r.f.AddWithoutID(route.Partition{Topic: "a"}, NewLogIdentity(route.LogMarks{}), lane)
+
+	testkit.AwaitTrue(t, func() bool {
+		wants := 0
+		lane.with(func() { wants = lane.wants })
+		return wants > 20
+	}, "the lane is queried after empty responses")
 }

@@ -307,7 +307,7 @@ func (l *loop) setPaused(s *slot, paused bool) {
 }
 
 // queryLanes asks each partition for its next fetch offset and its free queue space, by calling Lane.Want. Active
-// partitions are all queried, because their free space changes constantly. Idle partitions are queried only if they may
+// partitions are normally all queried, because their free space changes constantly. Idle partitions are queried only if they may
 // have changed, because there can be 10,000 of them.
 func (l *loop) queryLanes(now time.Time) {
 	if l.hot {
@@ -315,7 +315,7 @@ func (l *loop) queryLanes(now time.Time) {
 		unchanged := l.current && l.active == len(l.slots)
 		l.current = true
 		for _, s := range l.slots {
-			if !unchanged {
+			if !unchanged || s.m.identity != nil { // planReread must see each request, to notice a pause before it
 				l.queryLane(s)
 			}
 			l.cool(s, now)

@@ -27,7 +27,8 @@ type raiseResult struct {
 }
 
 // raise lets target topics keep and accept all records of their sources, and emits an event for each changed topic. The
-// changes delete nothing, so they need none of the checks of config sync. The route must manage the topics alone.
+// changes delete nothing. They can revert the temporary configs of a padding, which then sets them again. The route must manage
+// the topics alone.
 func (m *Manager) raise(ctx context.Context, pairs map[string]topicPair) map[string]raiseResult {
 	changes := make(map[string]map[string]string, len(pairs))
 	for name, pair := range pairs {

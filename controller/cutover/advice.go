@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
@@ -63,6 +65,22 @@ func adviceFor(data *planData, both directions, view *gateways.View) string {
 		next.scope.Patterns = copies
 	}
 	return strings.TrimSpace(used.Next(next) + " " + data.CompanionAdvice)
+}
+
+// earlyAdviceFor returns Plan.StartClients. The steps after the release start the opposite direction, which takes longer than
+// all others if there are thousands of partitions. A client switch runs those steps too while its clients use the target.
+func earlyAdviceFor(stored *storedPlan) string {
+	data := &stored.Data
+	released := slices.ContainsFunc(stored.Steps, func(s planstate.Step) bool {
+		return s.Name == releaseStepName && s.State == planstate.Done
+	})
+	// The operator must read a warning first, because it can name a missing ACL, an omitted topic or a worker to stop.
+	warns := slices.ContainsFunc(stored.Warnings, func(f finding.Finding) bool { return !f.Accepted })
+	if !released || warns || stored.State != planstate.Running || data.Kind != Promote || data.movesClients() {
+		return ""
+	}
+	return strings.TrimSpace(fmt.Sprintf("Start the clients on %s now. The remaining steps make %s their standby. %s",
+		data.Target, data.Source, data.CompanionAdvice))
 }
 
 // clients returns the sentence about the cluster that the clients use.

@@ -221,6 +221,7 @@ func describe(stored *storedPlan) Plan {
 		Next:       stored.Data.Next,
 		Report:     stored.Data.Report,
 
+		StartClients:         earlyAdviceFor(stored),
 		ClientsPausedSeconds: stored.Data.ClientsPausedSeconds,
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
-	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/cutover/standby"
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
@@ -556,16 +555,6 @@ type releaser struct {
 }
 
 const releaseStepName = "release"
-
-// ClientsMayStart reports whether a running promote has finished the steps for which the stopped applications must wait.
-// The remaining steps start the opposite direction, which takes longer than all others if there are thousands of partitions.
-// A client switch runs the same steps while its clients use the target.
-func (p *Plan) ClientsMayStart() bool {
-	released := slices.ContainsFunc(p.Steps, func(s planstate.Step) bool {
-		return s.Name == releaseStepName && s.State == planstate.Done
-	})
-	return released && p.Kind == Promote && p.State == planstate.Running && len(p.Gateways) == 0
-}
 
 func (r *releaser) releaseStep() step {
 	return step{

@@ -68,6 +68,8 @@ type Plan struct {
 	Totals   Totals            `json:"totals"`
 	// Next is what the operator does next for the finished topics. It is empty until a topic has finished.
 	Next string `json:"next"`
+	// StartClients is set while a promote is still running, but its stopped applications need not wait for the remaining steps.
+	StartClients string `json:"start_clients,omitempty"`
 	// Summary is set by the API. In a list of plans, it has only the headline.
 	Summary *status.Summary `json:"summary,omitempty"`
 

@@ -240,8 +240,8 @@ func (c *Context) nextSteps(plan *cutover.Plan) (steps []status.NextStep) {
 		}
 		return append(steps, status.NextStep{Label: plan.Next})
 	}
-	if plan.ClientsMayStart() {
-		return []status.NextStep{{Label: StartClientsEarly(plan)}}
+	if plan.StartClients != "" {
+		return []status.NextStep{{Label: plan.StartClients}}
 	}
 	if plan.State != planstate.Planned || len(plan.Steps) == 0 {
 		return nil

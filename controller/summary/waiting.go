@@ -33,11 +33,6 @@ func Activity(plan *cutover.Plan) string {
 	return "running: " + shorten(cmp.Or(step.Detail, description), maxMessage)
 }
 
-// StartClientsEarly returns the advice for a plan whose ClientsMayStart is true.
-func StartClientsEarly(plan *cutover.Plan) string {
-	return "Start the clients on " + plan.Target + " now. The remaining steps make " + plan.Source + " their standby."
-}
-
 // WaitingFor describes a wait for the end of a finding. The context may be empty.
 func WaitingFor(found *finding.Finding, c Context) string {
 	subjects := subjectsOf(&found.Condition)

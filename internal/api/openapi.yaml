@@ -1973,6 +1973,7 @@ components:
         topics: {type: array, items: {type: string}}
         remaining: {type: array, items: {type: string}, description: 'The topics that have not finished all steps.'}
         next: {type: string, description: 'What the operator does next for the finished topics. Empty until a topic has finished.'}
+        start_clients: {type: string, description: 'Present while a promote is still running, but the stopped applications may already start on the target. Absent if the plan has a warning that was not accepted.'}
         summary: {$ref: '#/components/schemas/Summary'}
         steps: {type: array, items: {$ref: '#/components/schemas/CutoverStep'}}
         blockers: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}, description: 'Why the plan cannot start, what it is waiting for, or why it has ended early.'}

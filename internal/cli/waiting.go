@@ -100,9 +100,9 @@ func (s *planProgress) update(p *cutover.Plan, now time.Time) {
 	}
 
 	// A plan that ends at once gives the same advice with its result.
-	if p.ClientsMayStart() && !s.released && now.Sub(s.began) >= briefWait {
+	if p.StartClients != "" && !s.released && now.Sub(s.began) >= briefWait {
 		s.released = true
-		s.screen.printf("%s", summary.StartClientsEarly(p))
+		s.screen.printf("%s", p.StartClients)
 	}
 
 	switch {

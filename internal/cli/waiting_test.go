@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 )
 
 func TestWaitLineIsRepeatedRarelyInAPipe(t *testing.T) {
@@ -50,4 +53,18 @@ func TestOutputStaysShortWithManyRoutes(t *testing.T) {
 	require.NoError(t, rows.flush())
 	require.LessOrEqual(t, strings.Count(out.String(), "\n"), 60)
 	require.Contains(t, out.String(), "182 more routes")
+}
+
+func TestLongPromoteSaysOnceThatTheClientsMayStart(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	began := time.Now()
+	progress := planProgress{waitLine: newWaitLine(&out, began)}
+	plan := &cutover.Plan{State: planstate.Running, StartClients: "start now"}
+
+	progress.update(plan, began)
+	require.Empty(t, out.String(), "the result of a short promote has the same advice")
+	progress.update(plan, began.Add(briefWait))
+	progress.update(plan, began.Add(2*briefWait))
+	require.Equal(t, 1, strings.Count(out.String(), plan.StartClients))
 }
