@@ -1,6 +1,6 @@
 # A local trial: two Kafka clusters, a producer, a consumer, two processes of `causeway run`, Prometheus and Grafana.
 #   docker compose up --build --detach   then open http://localhost:8080 (web UI) and http://localhost:3000 (Grafana)
-# The API token is public, so all ports are published on 127.0.0.1 only. See docs/guides/deploy.md.
+# The API token is public, so all ports are published on 127.0.0.1 only. See docs/guides/deploy.md#try-it-with-compose.
 name: causeway
 
 x-kafka: &kafka

@@ -68,7 +68,7 @@ worker: # the pods that mirror; `mode: standalone` uses only worker.resources
 standalone:
   storage: {size: 1Gi, className: ""} # for checkpoints and spilled data
 
-# A proxy that exposes a Kafka cluster at a single address. See docs/guides/client-switch.md.
+# A proxy that exposes a Kafka cluster at a single address. See docs/guides/client-switch.md#operate-the-gateways.
 gateway:
   enabled: false # true deploys it alongside the mirror; gateway mode always deploys it
   replicas: 2
@@ -180,7 +180,7 @@ prometheusRule:
   #  CausewayRouteWarning: {for: 15m, labels: {severity: info}}
 dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
 
-# Annotations and podLabels give the mirror a cloud identity (docs/guides/security.md). With tokenAudience, a service account
+# Annotations and podLabels give the mirror a cloud identity (docs/guides/security.md#other-logins). With tokenAudience, a service account
 # token for that audience is mounted at /var/run/secrets/causeway/token, for sasl.assertion.file.
 serviceAccount: {create: true, name: "", annotations: {}, tokenAudience: ""}
 

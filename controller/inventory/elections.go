@@ -14,7 +14,7 @@ import (
 const uncleanElection = topicconfig.UncleanElection
 
 // electionConfigs shows which target topics allow an unclean leader election. The other checks assume that the standby
-// keeps the records that it has acknowledged (docs/concepts/limits.md).
+// keeps the records that it has acknowledged (docs/concepts/limits.md#assumptions-about-a-standby).
 type electionConfigs struct {
 	effective map[string]map[string]string // by target topic
 	missing   map[string]bool              // the target topics that do not exist yet

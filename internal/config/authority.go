@@ -16,7 +16,7 @@ import (
 //
 // The state is usually on the target, which is often the less trusted cluster, and a stored record does not prove that
 // it came from the API. Each process therefore derives from its own file what stored routes and stored assignments may
-// do. File.ForRoute checks a route, and Filter.Permit checks a topic. docs/guides/security.md#protect-the-api describes the rules.
+// do. File.ForRoute checks a route, and Filter.Permit checks a topic. docs/guides/security.md#stored-state describes the rules.
 type Authority struct{ file *File }
 
 // AllowKey is the key that limits the routes that are added at run time.

@@ -18,7 +18,8 @@ import (
 type File struct {
 	// One route and its two clusters. It is shorthand for an entry of Routes with the name `default`.
 	Route RouteSection `yaml:"route"`
-	// The named clusters of a deployment with [several routes](../guides/routes.md). Each has the same keys as route.source.
+	// The named clusters of a deployment with [several routes](../guides/routes.md#several-routes). Each has the same keys as
+	// route.source.
 	Clusters map[string]cluster.Config `yaml:"clusters,omitempty"`
 	// The routes between the named clusters. Each also has all other keys of the section route.
 	Routes        []NamedRoute  `yaml:"routes,omitempty" reload:"process"`

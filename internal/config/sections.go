@@ -77,7 +77,7 @@ type Sync struct {
 	Schemas SchemaSync         `yaml:"schemas"`
 }
 
-// Readiness configures the [failover readiness](../guides/dr-test.md#check-the-readiness).
+// Readiness configures the [failover readiness](../guides/standby.md#see-that-the-standby-is-ready).
 type Readiness struct {
 	// Items of the inventory that a failover need not cover, each as a [condition](runbook.md) or as
 	// `CONDITION:PATTERN`, such as `group_not_selected:test-.*`. A pattern (RE2) must match the whole subject.

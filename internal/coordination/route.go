@@ -89,5 +89,5 @@ func (e *RouteMismatchError) Error() string {
 	return fmt.Sprintf("the configuration is for another route than the recorded one: %s. Correct the configuration, "+
 		"or give this route its own coordination.cluster. To change the recorded route "+
 		"on purpose, stop all of its processes and delete %s. A different Kafka cluster also needs new checkpoints: see "+
-		"docs/guides/operations.md", strings.Join(shown, "; "), e.Location)
+		"docs/guides/operations.md#change-the-route", strings.Join(shown, "; "), e.Location)
 }

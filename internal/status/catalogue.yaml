@@ -1062,7 +1062,7 @@
   remedy: >-
     Correct the error; the leader retries. The credentials must be allowed to change the mode of a subject. Until then, do not
     let producers register schemas there, because consumers could decode records with a wrong schema. For a registry
-    without IMPORT mode, see docs/guides/schema-registry.md.
+    without IMPORT mode, see docs/guides/schema-registry.md#a-registry-without-import-mode.
 - code: registry_lacks_schemas
   condition: sync_failed
   severity: warning
@@ -1370,7 +1370,7 @@
   summary: connectors have their own Kafka address, and may still use the old cluster after a promote or a failover
   remedy: >-
     Stop each connector before its workers start on the new cluster. Change the listed config keys there, and then
-    resume the connector, as docs/guides/applications.md shows. If the keys are correct on both clusters, add
+    resume the connector, as docs/guides/applications.md#repair-source-connectors shows. If the keys are correct on both clusters, add
     `application_state:CONNECTOR` to `route.readiness.ignore`.
   ignorable: true
 - code: offset_metadata_dropped
@@ -1788,7 +1788,7 @@
   severity: warning
   summary: source connectors have stored offsets after records that may not have been mirrored
   remedy: >-
-    Before you start the workers, set the connector to STOPPED in their config topic, as docs/guides/applications.md shows. Then
+    Before you start the workers, set the connector to STOPPED in their config topic, as docs/guides/applications.md#repair-source-connectors shows. Then
     start the workers, send the listed request, and resume the connector. The connector repeats some records.
   in:
     cutover:
@@ -1963,7 +1963,7 @@
     searched for them
   remedy: >-
     If {source} is reachable, wait until the padding has ended. Otherwise remove the filler records on {target}, as
-    docs/guides/troubleshooting.md shows.
+    docs/guides/troubleshooting.md#filler-records-remain-after-a-failover shows.
 - code: logs_not_compared
   condition: status_unknown
   severity: warning

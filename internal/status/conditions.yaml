@@ -7,7 +7,7 @@
       summary: No source broker responds.
       action: >-
         Restore the cluster or the connection; `causeway check` tests it. Mirroring resumes by itself. If the source is
-        lost, run `causeway failover --to TARGET --dry-run`, and follow [Disaster recovery](../guides/disaster-recovery.md).
+        lost, run `causeway failover --to TARGET --dry-run`, and follow [Disaster recovery](../guides/disaster-recovery.md#decide-whether-to-fail-over).
     - name: target_unreachable
       summary: No target broker responds.
       action: >-
@@ -33,7 +33,7 @@
       summary: Partitions have stopped at an error, such as a missing ACL or an oversized record.
       action: >-
         `causeway partitions list --filter halted` shows each cause. Fix it, or choose a
-        [failure policy](../concepts/failure-policies.md). The records wait on the source.
+        [failure policy](../concepts/failure-policies.md#policies). The records wait on the source.
     - name: data_loss
       summary: A cluster has lost records, a topic was recreated, or the mirror has skipped records.
       action: >-

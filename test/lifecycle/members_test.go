@@ -382,7 +382,7 @@ func (w *world) onBothClusters(t *topic) []string {
 }
 
 // awaitIdleMembers waits if a group runs on both clusters. A member that does not commit looks like one that has crashed,
-// so it counts as running only after a minute; see "Groups on both clusters" in standby.md#consumer-groups.
+// so it counts as running only after a minute.
 func (w *world) awaitIdleMembers() {
 	if len(w.faults) == 0 && slices.ContainsFunc(w.topics, func(t *topic) bool { return len(w.onBothClusters(t)) > 0 }) {
 		time.Sleep(time.Minute)

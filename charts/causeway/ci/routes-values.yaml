@@ -1,4 +1,4 @@
-# Several routes on one pool of pods. See docs/guides/routes.md.
+# Several routes on one pool of pods. See docs/guides/routes.md#several-routes.
 auth: {secret: causeway-token}
 config:
   clusters:

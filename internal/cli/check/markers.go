@@ -280,7 +280,7 @@ func markersRefused(err error) result {
 	}
 	if errclass.Of(err) == errclass.Authorization {
 		found.Key = targetACLKey
-		found.Fix = "grant ClusterAction on the cluster, or Alter from Kafka 3.8 (see docs/reference/acls.md); " +
+		found.Fix = "grant ClusterAction on the cluster, or Alter from Kafka 3.8 (see docs/reference/acls.md#the-acl-for-markers); " +
 			"otherwise " + useTranslation
 	}
 	return found

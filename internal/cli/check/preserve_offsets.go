@@ -20,7 +20,7 @@ const (
 	// fillersPerSecond is the padding rate that the estimate assumes. One core of a broker validates about twice as many.
 	fillersPerSecond = 5_000_000
 	checkAgain       = "run the check again"
-	useTranslation   = "consumers of these topics need translated offsets (see docs/guides/standby.md#identical-offsets)"
+	useTranslation   = "consumers of these topics need translated offsets (see docs/guides/standby.md#when-offsets-differ)"
 )
 
 // logRanges holds the offsets that decide whether a partition is padded.

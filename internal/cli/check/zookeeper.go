@@ -98,7 +98,7 @@ func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, 
 	case zkconn.AccessDenied(err):
 		at.Severity = Error
 		at.Reason = err.Error()
-		at.Fix = "see the ZooKeeper section of docs/guides/security.md"
+		at.Fix = "see docs/guides/security.md#zookeeper"
 	case security.Digest == nil:
 		at.Reason = fmt.Sprintf("is not set, so the nodes in %s are open to everyone: %s", tree.Path, exposure)
 		at.Fix = "set it and run `causeway zookeeper secure`, or restrict network access to ZooKeeper"

@@ -60,9 +60,9 @@ func (s *source) addResource(resource element) {
 		case podField.MatchString(field):
 			s.add(Note{Unneeded, field, ""})
 		case securityField.MatchString(field):
-			s.add(Note{Unconverted, field, "is not supported; docs/guides/security.md lists the supported settings"})
+			s.add(Note{Unconverted, field, "is not supported; docs/guides/security.md#connect-to-kafka lists the supported settings"})
 		default:
-			s.add(Note{Difference, field, "is not converted; docs/guides/deploy.md#helm lists the values of the chart"})
+			s.add(Note{Difference, field, "is not converted; charts/causeway/values.yaml lists the values of the chart"})
 		}
 	}
 }

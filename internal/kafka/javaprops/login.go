@@ -97,7 +97,7 @@ func (r *reader) callbackHandler(key, class string) {
 		r.handler = cluster.ProviderAzure // Spring Cloud Azure, Conduktor and Kafbat
 	default:
 		r.addError(key, printableClass(class), "Java classes cannot be loaded",
-			"docs/guides/security.md lists the classes that have an equivalent")
+			"docs/guides/security.md#java-properties lists the classes that have an equivalent")
 	}
 }
 

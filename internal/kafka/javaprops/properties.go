@@ -84,7 +84,7 @@ func (r *reader) addError(key, value, reason, hint string) {
 // rejectKey records an error for an unsupported security key. The value is omitted because it may be a secret.
 func (r *reader) rejectKey(key string) {
 	reason := "this security setting is not supported"
-	hint := "remove it; docs/guides/security.md lists the supported settings"
+	hint := "remove it; docs/guides/security.md#java-properties lists the supported settings"
 	for prefix, why := range map[string]string{
 		"sasl.login.class":                 "Java classes cannot be loaded",
 		"sasl.login.refresh.":              "tokens are always renewed after 75% of their lifetime",
@@ -312,7 +312,8 @@ func (r *reader) applyLogin() {
 		return
 	}
 	if err := r.login.apply(&r.cfg.SASL); err != nil {
-		r.addError("sasl.jaas.config", "", err.Error(), "docs/guides/security.md shows the options of each login module")
+		r.addError("sasl.jaas.config", "", err.Error(),
+			"docs/guides/security.md#java-properties shows the options of each login module")
 		r.cfg.SASL = cluster.SASL{}
 	}
 }

@@ -24,7 +24,7 @@ var ErrIncomplete = errors.New("the state of the route is incomplete")
 // evidenceTimeout limits the read of the lineage records, so that a backup has time left for the other evidence.
 const evidenceTimeout = 5 * time.Second
 
-const lostStateRemedy = "if the state was lost, run `causeway restore FILE` (docs/guides/operations.md)"
+const lostStateRemedy = "if the state was lost, run `causeway restore FILE` (docs/guides/operations.md#restore-a-backup)"
 
 // candidate is a backup that may be incomplete.
 type candidate struct {

@@ -5,7 +5,7 @@
 #   standby/spec.template.connectContainer.env[1]: the value of OTHER is not copied to extraEnv, because it may be a secret
 #   standby/spec.clusters[0].tls.trustedCertificates[0].pattern: only the key ca.crt of the Secret is trusted
 #   standby/spec.clusters[3].authentication.tlsTrustedCertificates: the brokers and the token endpoint share one truststore
-#   standby/spec.rack: is not converted; docs/guides/deploy.md#helm lists the values of the chart
+#   standby/spec.rack: is not converted; charts/causeway/values.yaml lists the values of the chart
 #   standby/spec.mirrors[0].sourceConnector.config.replication.policy.class: MirrorMaker 2 still adds the source alias to topics whose names end with heartbeats; if your applications have such a topic, give it that name in topics.rules
 #   topics.exclude: topics that end with -internal or .internal are excluded, as in Kafka 3; if you run MirrorMaker 2 of Kafka 4, replace that pattern with mm2.*\.internal and .*\.checkpoints\.internal
 #   isolation.level: the default of MirrorMaker 2 also copies aborted transactions, and is kept; change isolation to read_committed after the switch
