@@ -6,7 +6,7 @@
   <artifactId>application-libs</artifactId>
   <version>1</version>
   <properties>
-    <kafka>4.3.1</kafka>
+    <kafka>4.4.0</kafka>
   </properties>
   <dependencies>
     <dependency>

@@ -25,9 +25,7 @@ const (
 	// Kafka3 is the release tested with ZooKeeper. Kafka 3 is the last major version that supports ZooKeeper.
 	Kafka3 = "3.9.2"
 	// Kafka4 is the release tested with KRaft.
-	Kafka4 = "4.3.1"
-	// KafkaNewest is the newest release. Only the probe is tested with it, because the measured tables name Kafka4.
-	KafkaNewest = "4.4.0"
+	Kafka4 = "4.4.0"
 )
 
 //go:embed pom.xml

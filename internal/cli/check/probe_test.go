@@ -54,9 +54,9 @@ func TestProbePassesOnKafka3(t *testing.T) {
 	requireAllHold(t, probeKafka(t, kafkatest.Shared(t, kafkatest.Kafka3)))
 }
 
-func TestProbePassesOnTheNewestKafkaWithTheDocumentedACLs(t *testing.T) {
+func TestProbePassesOnKafka4WithTheDocumentedACLs(t *testing.T) {
 	t.Parallel()
-	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.KafkaNewest, LongSessions: true, Config: map[string]string{
+	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, LongSessions: true, Config: map[string]string{
 		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found": "true", // the brokers have the same principal, and need the cluster resource
 	}})

@@ -29,7 +29,6 @@ func run(out io.Writer) error {
 		{kafkatest.Libs, kafkatest.Kafka2},
 		{kafkatest.Libs, kafkatest.Kafka3},
 		{kafkatest.Libs, kafkatest.Kafka4},
-		{kafkatest.Libs, kafkatest.KafkaNewest},
 		{kafkatest.MirrorMakerLibs, kafkatest.Kafka3},
 		{applications.Libs, kafkatest.Kafka3},
 		{applications.Libs, kafkatest.Kafka4},
