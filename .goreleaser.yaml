@@ -31,18 +31,24 @@ archives:
   - formats: [tar.gz]
     name_template: "causeway_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
     wrap_in_directory: true
+    # Without these values, an archive would depend on the user, the umask and the time of the checkout.
+    builds_info: {owner: root, group: root, mode: 0755, mtime: "{{ .CommitDate }}"}
     files:
-      - LICENSE
-      - {src: bin/THIRD_PARTY_NOTICES, strip_parent: true}
-      - README.md
-      - CHANGELOG.md
-      - deploy/grafana/causeway.json
-      - deploy/prometheus/alerts.yaml
-      - deploy/systemd/*
+      - src: LICENSE
+        info: &file {owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}"}
+      - {src: bin/THIRD_PARTY_NOTICES, strip_parent: true, info: *file}
+      - {src: README.md, info: *file}
+      - {src: CHANGELOG.md, info: *file}
+      - {src: deploy/grafana/causeway.json, info: *file}
+      - {src: deploy/prometheus/alerts.yaml, info: *file}
+      - {src: deploy/systemd/*, info: *file}
 
-# One SPDX document for each archive, made by syft.
+# One SPDX document for each archive. GoReleaser runs the command in bin/dist.
 sboms:
   - artifacts: archive
+    documents: ["{{ .ArtifactName }}.sbom.json"]
+    cmd: make
+    args: [-C, ../.., sbom, "FILE=${artifact}"]
 
 checksum:
   name_template: checksums.txt

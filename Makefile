@@ -22,10 +22,10 @@ SUITE    := $(GO) run ./test/cmd/suite
 BENCHED = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos kafka kafka-if-possible lint fmt race fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-files chart-lint image image-buildah kubernetes clean
+.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos kafka kafka-if-possible lint vulnerabilities fmt race fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-files chart-lint image image-buildah kubernetes clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build the programs into bin/
 	@mkdir -p bin
@@ -96,6 +96,12 @@ fmt: $(LINT) ## format all Go files
 $(LINT): test/tools/go.mod test/tools/go.sum
 	cd test/tools && $(GO) build -trimpath -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
+# govulncheck also checks the standard library of the installed Go. GOVULNCHECK_FLAGS='-db file:///DIR' names a copy of
+# its database.
+vulnerabilities: ## check the programs and the web UI for dependencies with known vulnerabilities (needs npm and the internet)
+	CGO_ENABLED=0 $(GO) -C test/tools/govulncheck tool govulncheck -C $(CURDIR) $(GOVULNCHECK_FLAGS) ./cmd/...
+	cd $(UI) && npm audit --omit=dev
+
 race: ## run the quick tests, which include client switches, with the race detector
 	$(SUITE) race $(PKG)
 
@@ -154,7 +160,10 @@ IMAGE ?= causeway
 CHARTS = $(dir $(IMAGE))charts
 RELEASE_TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/causeway-release
 export PATH := $(PATH):$(RELEASE_TOOLS)/bin
-.PHONY: notices chart-package chart-push image-push sign-file release-tools release-check release-snapshot release
+# An archive lists the programs in the order in which their builds have finished, so they must not run in parallel.
+GORELEASE := goreleaser release --clean --parallelism 1
+commit_time = $(shell TZ=UTC0 git log -1 --format=%cd --date=format-local:$(1))
+.PHONY: notices chart-package chart-push image-push sbom sign-file release-tools release-check release-snapshot release-reproducible release
 
 release-tools: ## install goreleaser, actionlint, syft, cosign and helm from conda-forge (needs micromamba)
 	[ -x $(RELEASE_TOOLS)/bin/cosign ] || micromamba create -q -y -p $(RELEASE_TOOLS) --override-channels -c conda-forge \
@@ -164,11 +173,13 @@ notices: ## write LICENSE, and the licences and NOTICE files of all dependencies
 	@mkdir -p bin && cp LICENSE bin/
 	CGO_ENABLED=0 $(GO) run -trimpath ./test/cmd/notices > bin/THIRD_PARTY_NOTICES
 
-# The packaged chart refers to the image of the release, and carries the licence.
+# The packaged chart refers to the image of the release, and carries the licence. Helm stores the modification times of
+# the files, so they are set to the time of the commit.
 chart-package: ## package the Helm chart into bin/chart (needs helm)
 	rm -rf bin/chart && mkdir -p bin/chart && cp -RL charts/causeway bin/chart/ && cp LICENSE bin/chart/causeway/
 	sed -e '/^# No image is published yet/d' -e 's|^  repository: causeway\( .*\)*$$|  repository: $(IMAGE)|' charts/causeway/values.yaml > bin/chart/causeway/values.yaml
 	grep -qx '  repository: $(IMAGE)' bin/chart/causeway/values.yaml
+	find bin/chart/causeway -exec env TZ=UTC0 touch -t $(call commit_time,%Y%m%d%H%M.%S) {} +
 	helm package bin/chart/causeway --version $(VERSION) --app-version $(VERSION) --destination bin/chart
 
 # The chart and the image are signed by the digest that was pushed, because a tag can change before it is signed.
@@ -183,6 +194,15 @@ image-push: ## build IMAGE:VERSION for amd64 and arm64, push it and sign it (nee
 		--metadata-file bin/image.json --push -t $(IMAGE):$(VERSION) .
 	cosign sign --yes $(COSIGN_FLAGS) "$(IMAGE)@$$(jq -r '."containerimage.digest"' bin/image.json)"
 
+# GoReleaser calls this target for each archive. Syft writes the current time and a random namespace, which would give
+# every build other checksums. SPDX requires a unique namespace, so it gets the checksum of the archive.
+sbom:
+	cd bin/dist && SYFT_CHECK_FOR_APP_UPDATE=false syft scan "$(FILE)" --output "spdx-json=$(FILE).syft"
+	cd bin/dist && jq --arg time $(call commit_time,%Y-%m-%dT%H:%M:%SZ) --arg sum "$$(sha256sum "$(FILE)" | cut -d ' ' -f 1)" \
+		'.creationInfo.created = $$time | .documentNamespace = "https://github.com/causeway-mirror/causeway/sbom/" + $$sum' \
+		"$(FILE).syft" > "$(FILE).sbom.json"
+	rm "bin/dist/$(FILE).syft"
+
 # GoReleaser calls this target for the checksums.
 sign-file:
 	cosign sign-blob --yes $(COSIGN_FLAGS) --bundle "$(FILE).sigstore.json" "$(FILE)"
@@ -191,8 +211,11 @@ release-check: ## check the release configuration and the GitHub workflows (need
 	goreleaser check
 	actionlint .github/workflows/*.yml
 
-release-snapshot: chart-package ## build the archives, SBOMs, checksums and chart of a release into bin/ (needs goreleaser, syft and helm)
-	goreleaser release --snapshot --clean --skip=sign
+release-snapshot: chart-package ## build the archives, SBOMs, checksums and chart of a release into bin/ (needs goreleaser, syft, jq and helm)
+	$(GORELEASE) --snapshot --skip=sign
+
+release-reproducible: ## build the snapshot of HEAD in two fresh clones, and fail if their checksums differ
+	.ci/reproduce
 
 release: chart-package ## publish the checked-out tag as a draft release; the release workflow runs this
 	@case '$(IMAGE)' in */*) ;; *) echo "IMAGE must name a registry and a repository, such as registry.example.com/causeway" >&2; exit 1;; esac
@@ -201,7 +224,7 @@ release: chart-package ## publish the checked-out tag as a draft release; the re
 	@mkdir -p bin
 	awk '/^## / {section = $$2; next} section == "$(VERSION)"' CHANGELOG.md | \
 		sed 's|](docs/|](https://github.com/causeway-mirror/causeway/blob/v$(VERSION)/docs/|g' > bin/release-notes.md
-	goreleaser release --clean --release-notes bin/release-notes.md
+	$(GORELEASE) --release-notes bin/release-notes.md
 	$(MAKE) image-push chart-push
 
 clean: ## remove build output (keeps the Kafka jars)

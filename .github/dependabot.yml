@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: ["/", "/test/chart", "/test/switchtest/kafkago", "/test/tools"]
+    directories: ["/", "/test/chart", "/test/switchtest/kafkago", "/test/tools", "/test/tools/govulncheck"]
     schedule: {interval: weekly}
     groups:
       go: {update-types: [minor, patch]}

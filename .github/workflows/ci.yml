@@ -5,7 +5,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 1 * * *" # only the nightly run has the job "long"
+    - cron: "17 1 * * *" # only the nightly run has the jobs "long" and "reproducible"
   workflow_call:
 
 permissions:
@@ -22,7 +22,10 @@ jobs:
       fail-fast: false
       matrix:
         # See .ci/run for the contents of each job. "long" runs `make test-long`.
-        job: ${{ fromJSON(github.event_name == 'schedule' && '["lint", "test", "integration", "race", "long"]' || '["lint", "test", "integration", "race"]') }}
+        job: >-
+          ${{ fromJSON(github.event_name == 'schedule'
+          && '["lint", "test", "integration", "race", "vulnerabilities", "long", "reproducible"]'
+          || '["lint", "test", "integration", "race", "vulnerabilities"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.job == 'long' && 360 || 60 }}
     steps:
@@ -31,7 +34,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@44694675825211faa026b3c33043df3e48a5fa00 # v6.0.0
         with:
-          go-version-file: go.mod
+          go-version: "1.27" # go.mod names the first patch release, which lacks the later security fixes
+          check-latest: true
           cache: false # the jobs compile different packages, so each job has its own cache
       - uses: actions/setup-java@dded0888837ed1f317902acf8a20df0ad188d165 # v5.0.0
         with:

@@ -46,12 +46,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@44694675825211faa026b3c33043df3e48a5fa00 # v6.0.0
         with:
-          go-version-file: go.mod
+          go-version: "1.27" # go.mod names the first patch release, which lacks the later security fixes
+          check-latest: true
           cache: false # a release must not use build results from other runs
       - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3
         with:
           init-shell: none
-      - run: make release-tools
+      - run: make release-tools release-reproducible
       - uses: docker/setup-buildx-action@b5ca514318bd6ebac0fb2aedd5d36ec1b5c232a2 # v3.10.0
       # Helm and cosign also read the credentials that Docker stores.
       - uses: docker/login-action@74a5d142397b4f367a81961eba4e8cd7edddf772 # v3.4.0
