@@ -1,6 +1,8 @@
 package applications
 
 import (
+	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -8,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -41,13 +45,13 @@ func TestParallelConsumerContinuesAfterPromote(t *testing.T) {
 	t.Parallel()
 	s, topic := newConsumerSite(t)
 	s.startMirror(streamsRoute)
+	source, err := filepath.Abs(filepath.Join("java", "ParallelReader.java"))
+	require.NoError(t, err)
 	consume := func(on cluster, end int64) []string {
-		app := startApplication(t, "parallel-consumer", map[string]string{
-			"bootstrap.servers": on.address, "group.id": s.name, "enable.auto.commit": "false", "auto.offset.reset": "earliest",
-		})
-		app.await(t, "the commit of the last record", func() bool { return on.committed(t, s.name, topic).At == end })
-		app.stop(t)
-		return strings.Fields(app.result(t))
+		// Parallel Consumer 0.5.3.3 fails with the client of Kafka 4.4, which has moved an internal class that it uses.
+		line, err := javaCommand(Libs, kafkatest.Kafka3, t.TempDir(), source, on.address, s.name, topic, strconv.FormatInt(end, 10))
+		require.NoError(t, err)
+		return strings.Fields(harness.Run(t, line...).OK(t))
 	}
 	s.sjc1.produceNumbers(topic, 0, 100)
 	require.ElementsMatch(t, numbers(0, 100), consume(s.sjc1, 100))

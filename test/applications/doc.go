@@ -5,5 +5,6 @@
 // All tests share two brokers, and one JVM that runs the applications (java/Applications.java). Each test has its own
 // topics, groups and Causeway process. Only that process reaches the source through a proxy, so a test can cut it off.
 //
-// The Flink job (java/FlinkJob.java) has its own JVM. Only `make test-long` runs it, and downloads its libraries.
+// The Parallel Consumer (java/ParallelReader.java) and the Flink job (java/FlinkJob.java) have their own JVMs. Only
+// `make test-long` runs the Flink job, and downloads its libraries.
 package applications

@@ -96,7 +96,7 @@ func (e *environment) startJVM() error {
 	if err != nil {
 		return err
 	}
-	args, err := javaCommand(Libs, e.dir, source, strconv.Itoa(ports[0]))
+	args, err := javaCommand(Libs, kafkatest.Kafka4, e.dir, source, strconv.Itoa(ports[0]))
 	if err != nil {
 		return err
 	}
@@ -106,12 +106,12 @@ func (e *environment) startJVM() error {
 }
 
 // javaCommand returns the command line of a Java program that logs to dir. main is a class or a source file.
-func javaCommand(libs func(version string) (string, error), dir, main string, args ...string) ([]string, error) {
+func javaCommand(libs func(version string) (string, error), version, dir, main string, args ...string) ([]string, error) {
 	java, err := kafkatest.JDK("java")
 	if err != nil {
 		return nil, err
 	}
-	jars, err := libs(kafkatest.Kafka4)
+	jars, err := libs(version)
 	if err != nil {
 		return nil, err
 	}

@@ -69,7 +69,7 @@ func newSite(t *testing.T) *site {
 // kafkaTool returns the shell command for which a script of Kafka stands.
 func kafkaTool(t *testing.T, class string) string {
 	t.Helper()
-	line, err := javaCommand(kafkatest.Libs, t.TempDir(), class)
+	line, err := javaCommand(kafkatest.Libs, kafkatest.Kafka4, t.TempDir(), class)
 	require.NoError(t, err)
 	return "'" + strings.Join(line, "' '") + "'"
 }
@@ -177,26 +177,24 @@ func startApplication(t *testing.T, kind string, config map[string]string) *appl
 	return a
 }
 
-// result returns the application's result so far. It fails the test if the application has failed.
-func (a *application) result(t *testing.T) string {
+// requireRunning fails the test if the application has failed.
+func (a *application) requireRunning(t *testing.T) {
 	t.Helper()
-	response := a.jvm.Get(a.path)
-	require.NoError(t, response.Err())
-	return response.Body
+	require.NoError(t, a.jvm.Get(a.path).Err())
 }
 
 // await is like testkit.AwaitTrue, but fails at once if the application fails.
 func (a *application) await(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	testkit.AwaitTrue(t, func() bool {
-		a.result(t)
+		a.requireRunning(t)
 		return done()
 	}, "waiting for %s", what)
 }
 
 func (a *application) stop(t *testing.T) {
 	t.Helper()
-	a.result(t)
+	a.requireRunning(t)
 	a.stopped = true
 	require.NoError(t, a.jvm.Send(http.MethodDelete, a.path, "").Err())
 }

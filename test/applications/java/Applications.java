@@ -1,24 +1,18 @@
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
-import io.confluent.parallelconsumer.ParallelConsumerOptions;
-import io.confluent.parallelconsumer.ParallelEoSStreamProcessor;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.Properties;
-import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicReference;
-import org.apache.kafka.clients.consumer.KafkaConsumer;
+import java.util.function.Supplier;
 import org.apache.kafka.common.serialization.Serdes;
-import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.utils.Bytes;
 import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.connect.cli.ConnectDistributed;
@@ -37,11 +31,11 @@ import org.apache.kafka.streams.state.WindowStore;
 /**
  * Runs any number of applications in one JVM. The only argument is the port of the HTTP server that controls them.
  *
- * <p>PUT /KIND/NAME starts an application with the properties in the body. GET returns its result so far, and DELETE stops
+ * <p>PUT /KIND/NAME starts an application with the properties in the body. GET checks it, and DELETE stops
  * it. The status is 500 if the application has failed.
  */
 public class Applications {
-  record Running(Callable<String> result, AutoCloseable stop) {}
+  record Running(Supplier<Throwable> failure, AutoCloseable stop) {}
 
   static final Map<String, Running> running = new ConcurrentHashMap<>();
 
@@ -56,7 +50,7 @@ public class Applications {
     int status = 200;
     StringWriter body = new StringWriter();
     try {
-      body.write(handle(exchange));
+      handle(exchange);
     } catch (Throwable e) {
       status = 500;
       e.printStackTrace(new PrintWriter(body));
@@ -66,7 +60,7 @@ public class Applications {
     exchange.close();
   }
 
-  static String handle(HttpExchange exchange) throws Exception {
+  static void handle(HttpExchange exchange) throws Exception {
     String path = exchange.getRequestURI().getPath();
     switch (exchange.getRequestMethod()) {
       case "PUT" -> {
@@ -76,17 +70,18 @@ public class Applications {
       }
       case "DELETE" -> running.get(path).stop.close();
       default -> {
-        return running.get(path).result.call();
+        Throwable failure = running.get(path).failure.get();
+        if (failure != null) {
+          throw new IllegalStateException("the application has failed", failure);
+        }
       }
     }
-    return "";
   }
 
   static Running start(String kind, Properties config) {
     return switch (kind) {
       case "count", "window" -> streams(kind, config);
-      case "parallel-consumer" -> parallelConsumer(config);
-      case "connect" -> new Running(() -> "", new ConnectDistributed().startConnect(Utils.propsToStringMap(config))::stop);
+      case "connect" -> new Running(() -> null, new ConnectDistributed().startConnect(Utils.propsToStringMap(config))::stop);
       default -> throw new IllegalArgumentException("unknown application " + kind);
     };
   }
@@ -121,26 +116,8 @@ public class Applications {
     });
     streams.start();
     return new Running(
-        () -> result("", failure.get()),
+        failure::get,
         // Leaving the group saves the tests from waiting for the session timeout.
         () -> streams.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP)));
-  }
-
-  /** Reads the topic GROUP-input. The result has the processed values, separated by spaces. */
-  static Running parallelConsumer(Properties config) {
-    var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
-    var options = ParallelConsumerOptions.<String, String>builder().consumer(consumer).commitInterval(Duration.ofMillis(200));
-    var processor = new ParallelEoSStreamProcessor<>(options.build());
-    var values = new ConcurrentLinkedQueue<String>();
-    processor.subscribe(List.of(config.getProperty("group.id") + "-input"));
-    processor.poll(context -> values.add(context.value()));
-    return new Running(() -> result(String.join(" ", values), processor.getFailureCause()), processor::closeDrainFirst);
-  }
-
-  static String result(String result, Throwable failure) {
-    if (failure != null) {
-      throw new IllegalStateException("the application has failed", failure);
-    }
-    return result;
   }
 }
