@@ -394,10 +394,115 @@ check("the sync view does not call what it cannot compare equal", HEALTHY, "sync
 });
 
 check("events are in time order, and repetitions are counted", HEALTHY, "events", async (page) => {
-  const event = (id, age, count) => ({ id, time: new Date(Date.now() - age), type: "type" + id, severity: "info", message: "", count });
+  const event = (id, age, count) => ({ id, first_id: id, time: new Date(Date.now() - age), type: "type" + id, severity: "info", message: "", count });
   await page.route(/\/api\/v1\/events/, (r) => r.fulfill({ json: { items: [event(2, 9000, 1), event(1, 1000, 12)] } }));
   await page.locator(".event:first-child", { hasText: /type1.*12 times/ }).waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+// Serves a list of events, oldest first, as the server does. The caller may change the list.
+const serveEvents = (page, events) =>
+  page.route(/\/api\/v1\/events/, (r) => {
+    const query = new URL(r.request().url()).searchParams;
+    const items = events.filter((e) => e.id > Number(query.get("since"))).reverse();
+    return r.fulfill({ json: { items: items.slice(0, Number(query.get("limit"))) } });
+  });
+
+check("an event for each of 2,000 topics is one line, and hides no earlier event", MANY, "config", async (page) => {
+  const event = (id, fields) => ({ id, first_id: id, time: new Date(1e12 + id), severity: "info", message: "", ...fields });
+  const burst = Array.from({ length: 2000 }, (_, i) => event(3 + i, { type: "topic_promoted", topic: "topic-" + i }));
+  const events = [event(1, { type: "worker_lost" }), event(2, { type: "route_degraded", severity: "error" }), ...burst];
+  await serveEvents(page, events);
+  await nav(page, "Overview");
+  await see(page, "topic_promoted");
+  assert.equal(await page.locator(".event").count(), 1);
+  await nav(page, "Workers");
+  await see(page, "worker_lost");
+  await nav(page, "Events");
+  await see(page, "route_degraded");
+  assert.equal(await page.locator(".event").count(), 3);
+
+  // A poll reads only the new events. A repetition replaces its earlier entry.
+  const poll = page.waitForRequest(/events\?.*since=2002/);
+  events.splice(1, 1);
+  events.push(event(2003, { type: "route_degraded", severity: "error", first_id: 2, count: 2 }));
+  await poll;
+  await see(page, "2 times");
+  assert.equal(await page.locator(".event").count(), 3);
+  await page.getByText("1,999 more").click();
+  await page.getByRole("link", { name: "topic-1998" }).waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+check("a reason of many groups or changes is shown once, and is counted for the page", MANY, "config", async (page) => {
+  const rows = (row) => Array.from({ length: 50 }, (_, i) => ({ reason: "the common reason", ...row(i) }));
+  const groups = rows((i) => ({ group: "group-" + i, state: "earlier", topics: [] }));
+  const changes = rows((i) => ({ kind: "acls", action: "create", name: "acl-" + i, status: "withheld" }));
+  await page.route(/\/api\/v1\/groups/, (r) => r.fulfill({ json: { items: groups, next: "more", sync: { enabled: true, states: { earlier: 10_040 }, problems: [] } } }));
+  await page.route(/\/api\/v1\/sync\/plan/, (r) => r.fulfill({ json: { items: changes, next: "more", configs: {}, acls: {} } }));
+  await nav(page, "Sync");
+  await see(page, "50 changes on this page");
+  assert.equal(await page.getByText("the common reason").count(), 1);
+  await nav(page, "Groups");
+  await see(page, "50 groups on this page");
+  await see(page, "10,040 earlier"); // a number of things is not rounded
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+check("the failover view does not export a part of the gaps, and finds every promoted topic", MANY, "config", async (page) => {
+  const serve = (path, item) =>
+    page.route(path, (r) => {
+      const length = Math.min(2000, Number(new URL(r.request().url()).searchParams.get("limit")));
+      return r.fulfill({ json: { items: Array.from({ length }, (_, i) => item("topic-" + i)), next: length < 2000 ? "more" : "" } });
+    });
+  await serve(/\/api\/v1\/gaps\?/, (topic) => ({ cluster_topic: topic, partition: 0, from: 1, to: 2 }));
+  await serve(/\/api\/v1\/promotions/, (topic) => ({ topic, at: new Date(), stranded: 0 }));
+  await nav(page, "Failover");
+  await page.getByRole("region", { name: "Known gaps" }).getByText("causeway gaps export").waitFor();
+  assert.equal(await page.getByRole("button", { name: /^(Export|Accept)/ }).count(), 0);
+  const promotions = page.getByRole("region", { name: "Promoted topics" });
+  await promotions.locator("summary").click();
+  await promotions.getByRole("searchbox").fill("topic-1999");
+  await promotions.getByRole("rowheader", { name: "topic-1999" }).waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+// Opens the dialog with a dry run that has the given fields.
+async function showPlan(page, fields) {
+  await page.route(/\/api\/v1\/cutovers\?/, (r) => {
+    if (r.request().method() !== "POST") return r.fallback();
+    return r.fulfill({ json: { state: "planned", source: "a", target: "b", steps: [], totals: { topics: 2000 }, ...fields } });
+  });
+  await press(page, "Show the plan");
+  await dialog(page).locator(".summary").waitFor();
+}
+
+check("the dialog of a failback that deletes records shows the command that exports them", MANY, "failover?action=failback", async (page) => {
+  const summary = { headline: "", next: [{ label: "To start it", command: "causeway failback --accept topic_rebuilt" }] };
+  const plan = { kind: "failback", summary, decisions: [{ topic: "orders", action: "rebuild" }] };
+  const unique = { topic: "orders", partition: 0, from: 1, to: 2, records: 1 };
+  for (const [fields, commands] of [[{ compared: true, unique_records: [unique] }, 1], [{ compared: false }, 1], [{ compared: true }, 0]]) {
+    await showPlan(page, { ...plan, ...fields });
+    assert.equal(await dialog(page).getByText("causeway failback --accept topic_rebuilt --export-stranded").count(), commands);
+    await press(page, "Cancel");
+    await page.locator("dialog .summary").waitFor({ state: "detached" });
+  }
+});
+
+check("a command with 100 topics leaves the risks on the screen, and is copied in full", MANY, "failover?action=failback", async (page) => {
+  const command = `causeway cutovers undo --topics '${Array.from({ length: 100 }, (_, i) => "payments.settlements.topic" + i)}' --route default`;
+  const blocker = { label: "blocker", text: "", remedy: `Run \`${command}\`.` };
+  await showPlan(page, { kind: "failback", summary: { headline: "", exceptions: [blocker, blocker], risks: [{ risk: "stranded_records" }] } });
+  const risk = await dialog(page).getByRole("checkbox").boundingBox();
+  assert.ok(risk.y + risk.height <= desktop.height, "the risk is not on the first screen");
+  await dialog(page).getByText("causeway cutovers undo").first().click();
+  assert.equal(await page.evaluate(() => getSelection().toString()), command);
+});
+
+check("a failover that only a working source blocks is not shown as a failure", MANY, "failover?action=failover", async (page) => {
+  await showPlan(page, { kind: "failover", summary: { headline: "" }, blockers: [{ code: "source_reachable" }] });
+  assert.equal(await dialog(page).locator(".summary.warn").count(), 1);
+  assert.ok(await dialog(page).locator("button.destructive").isDisabled());
 });
 
 check("idle rates are 0", WORKER, "", async (page) => {

@@ -59,6 +59,7 @@ try {
     await dialog.getByRole("checkbox", { name: risk }).click();
     await dialog.getByRole("checkbox", { name: risk, checked: true }).waitFor();
   }
+  await dialog.getByText(/^causeway failback --accept \S+ --export-stranded/).waitFor();
   await confirm("failback");
   await screenshot("demo-failed-back");
 

@@ -40,8 +40,8 @@ export type RunbookEntry =
   | "sync_failed"
   | "topic_not_mirrored";
 
-/** The reasons that decide which buttons the UI offers. A test checks that the server has each. */
-export type Reason = "failed_over" | "promoted" | "source_below_min_isr" | "source_broker_unreachable" | "source_partition_offline" | "source_unreachable";
+/** The reasons that decide which buttons and colors the UI shows. A test checks that the server has each. */
+export type Reason = "failed_over" | "promoted" | "source_below_min_isr" | "source_broker_unreachable" | "source_partition_offline" | "source_reachable" | "source_unreachable";
 
 /** An error response from the server, or a request that got no response from it (status 0). */
 export class ApiError extends Error {

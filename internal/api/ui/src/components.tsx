@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 import { type MirrorEvent, type ApiError, type State } from "./api";
-import { clock, count, plural, recoveryPoint, recoveryTime } from "./format";
+import { clock, exact, plural, recoveryPoint, recoveryTime } from "./format";
 import { routeTitle } from "./api";
 import { routeLink } from "./router";
 import { RunbookLink, entryOfEvent } from "./runbook";
@@ -70,7 +70,7 @@ const symbols: Record<string, string> = {
 export function Badge({ state, n, title }: { state: string; n?: number | undefined; title?: string }): JSX.Element {
   return (
     <span class={"badge " + state.replaceAll(" ", "-")} title={title}>
-      <span aria-hidden="true">{symbols[state] ?? "·"}</span> {n !== undefined && count(n) + " "}
+      <span aria-hidden="true">{symbols[state] ?? "·"}</span> {n !== undefined && exact(n) + " "}
       {state}
     </span>
   );
@@ -78,7 +78,20 @@ export function Badge({ state, n, title }: { state: string; n?: number | undefin
 
 /** Shows a text of the catalogue, in which commands are in backquotes. */
 export function WithCode({ text }: { text: string }): JSX.Element {
-  return <>{text.split("`").map((part, i) => (i % 2 === 1 ? <code>{part}</code> : part))}</>;
+  return <>{text.split("`").map((part, i) => (i % 2 === 1 ? <Code text={part} /> : part))}</>;
+}
+
+const longArgument = /(\S{200,})/;
+
+/** Shows a command. A list of a hundred topics would fill the screen, so it is cut off. A click still selects all of it. */
+function Code({ text }: { text: string }): JSX.Element {
+  const parts = text.split(longArgument);
+  if (parts.length === 1) return <code>{text}</code>;
+  return (
+    <code class="command" title={text}>
+      {parts.map((part, i) => (i % 2 === 1 ? <span class="cut">{part}</span> : part))}
+    </code>
+  );
 }
 
 export function StateCounts({ of }: { of: Partial<Record<State, number>> }): JSX.Element {
@@ -159,12 +172,12 @@ function reasons(e: MirrorEvent): string[] {
 }
 
 /** Renders one event as a list item. `withRoute` adds the name of its route. */
-export function EventLine({ of: e, withRoute }: { of: MirrorEvent; withRoute?: boolean }): JSX.Element {
+export function EventLine({ of: e, withRoute, children }: { of: MirrorEvent; withRoute?: boolean; children?: ComponentChildren }): JSX.Element {
   return (
     <li class={"event " + e.severity}>
       <time dateTime={e.time}>{clock(e.time)}</time>
       <Badge state={e.severity} />
-      <span class="event-text">
+      <div class="event-text">
         {withRoute && <strong>{routeTitle(e.routeKey)} </strong>}
         <code>{e.type}</code>{" "}
         {e.topic && (
@@ -182,7 +195,8 @@ export function EventLine({ of: e, withRoute }: { of: MirrorEvent; withRoute?: b
             {reason}
           </span>
         ))}
-      </span>
+        {children}
+      </div>
     </li>
   );
 }

@@ -6,7 +6,7 @@ import { Details } from "./components";
 import { type CutoverRequest, type Plan, type Risk, reportLink } from "./cutover";
 import { plural, sentence } from "./format";
 import { Denial, useDenial, useRequest } from "./login";
-import { PlanClients, PlanDetails, UniqueRecords, planLevel } from "./plan";
+import { PlanClients, PlanDetails, UniqueRecords, planLevel, standbyOf } from "./plan";
 import { type ViewLocation, selectRoute } from "./router";
 import { SummaryView } from "./summary";
 
@@ -80,6 +80,7 @@ function Confirmation({ of: { info, verb, request }, close }: { of: Proposal; cl
       {plan && (
         <SummaryView of={plan.summary} level={planLevel(plan)} route={info.key}>
           <Risks of={plan} accepted={accepted} disabled={busy} toggle={toggle} />
+          <ExportCommand of={plan} />
           <UniqueRecords of={plan} />
           <PlanClients of={plan} />
           <Details>{() => <PlanDetails of={plan} route={info.key} />}</Details>
@@ -105,6 +106,24 @@ function Confirmation({ of: { info, verb, request }, close }: { of: Proposal; cl
         )}
       </div>
     </>
+  );
+}
+
+/**
+ * Shows how the CLI saves the records that a rebuild deletes. While a blocker protects them, the server names no next
+ * command, and the remedy of the blocker has the export. That remedy disappears when the operator accepts the risk.
+ */
+function ExportCommand({ of: plan }: { of: Plan }): JSX.Element | null {
+  const command = plan.summary.next?.find((step) => step.command)?.command;
+  const rebuilds = plan.decisions?.some((d) => d.action === "rebuild");
+  const mayDelete = plan.unique_records?.length || (rebuilds && !plan.compared);
+  if (!command || !mayDelete) return null;
+  return (
+    <p>
+      This dialog cannot export the records that only {standbyOf(plan)} has. To save them first, run this command instead:
+      <br />
+      <code class="command">{command} --export-stranded stranded.jsonl</code>
+    </p>
   );
 }
 

@@ -82,7 +82,7 @@ export function Failover({ info, loc }: { info: RouteInfo; loc: ViewLocation }):
     <>
       {hasStandby(info) ? <ReadinessSummary info={info} /> : <RouteSummary info={info} />}
       <CutoverForm key={loc.query.get("action")} info={info} preselected={loc.query.get("action") ?? ""} />
-      <Gaps />
+      <Gaps route={info.name} />
       <Promotions info={info} />
       <History />
     </>
@@ -183,7 +183,7 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
   );
 }
 
-function Gaps(): JSX.Element | null {
+function Gaps({ route }: { route: string }): JSX.Element | null {
   const { data, error } = usePoll<List<Gap>>("gaps?limit=1000", readinessPollMs, clusterTimeoutMs);
   const { busy, run, problem } = useRequest();
   const denial = useDenial();
@@ -195,7 +195,8 @@ function Gaps(): JSX.Element | null {
       const deleted = await saveGaps(open);
       if (deleted > 0) throw new Error(`The export is incomplete: the records of ${plural(deleted, "offset")} have been deleted.`);
     });
-  const aside = open.length > 0 && (
+  // The buttons would cover only the first page, and their result would look complete.
+  const aside = open.length > 0 && !data?.next && (
     <span>
       <button type="button" disabled={busy || Boolean(denial)} title={denial} onClick={download}>
         Export {plural(open.length, "gap")}
@@ -225,6 +226,12 @@ function Gaps(): JSX.Element | null {
   return (
     <Panel title="Known gaps" id="gaps" aside={aside}>
       {error && <p class="error-text">Failed to read the known gaps: {error.message}</p>}
+      {data?.next && gaps.some((g) => g.to >= 0) && (
+        <p>
+          There are more than {plural(gaps.length, "gap")}. To save their records, run <code>causeway gaps export FILE --route {route}</code>. Then
+          run <code>causeway gaps accept --route {route}</code>.
+        </p>
+      )}
       <Details title={`Details of ${data?.next ? "the first " : ""}${plural(gaps.length, "gap")}`}>
         {() => <Table head={["Partition", "Only on", "Offsets", "Kind", "Accepted"]} items={gaps} cells={cells} />}
       </Details>
@@ -234,8 +241,19 @@ function Gaps(): JSX.Element | null {
 }
 
 function Promotions({ info }: { info: RouteInfo }): JSX.Element | null {
-  const { data } = usePoll<List<Promotion>>("promotions?limit=1000", readinessPollMs);
+  const { data } = usePoll<List<Promotion>>("promotions?limit=1", readinessPollMs);
   if (!data?.items.length) return null;
+  return (
+    <Panel title="Promoted topics" id="promotions">
+      <Details title="Details of each topic">{() => <PromotionTable info={info} />}</Details>
+    </Panel>
+  );
+}
+
+/** The list has the offsets of every partition, about 1 MB for 1,000 topics, so it is read only while it is shown. */
+function PromotionTable({ info }: { info: RouteInfo }): JSX.Element {
+  const { data, error } = usePoll<List<Promotion>>("promotions?limit=100000", readinessPollMs, clusterTimeoutMs);
+  if (!data) return <Placeholder error={error} />;
   const cells = (p: Promotion): string[] => [
     p.topic,
     `${p.kind}, ${clock(p.at)}`,
@@ -243,13 +261,8 @@ function Promotions({ info }: { info: RouteInfo }): JSX.Element | null {
     p.failed_back ? "yes" : p.retired ? "no; retired" : "no",
     p.stranded < 0 ? "unknown" : plural(p.stranded, "offset"),
   ];
-  return (
-    <Panel title="Promoted topics" id="promotions">
-      <Details title={`Details of ${data.next ? "the first " : ""}${plural(data.items.length, "topic")}`}>
-        {() => <Table head={["Topic", "Cutover", "Recovery point", "Mirrored back to " + info.source, "Not mirrored from " + info.source]} items={data.items} cells={cells} />}
-      </Details>
-    </Panel>
-  );
+  const head = ["Topic", "Cutover", "Recovery point", "Mirrored back to " + info.source, "Not mirrored from " + info.source];
+  return <Table head={head} items={data.items} name={(p) => p.topic} cells={cells} />;
 }
 
 function History(): JSX.Element | null {

@@ -69,7 +69,7 @@ export function Groups({ status, loc }: { status: Status; loc: ViewLocation }): 
       <Panel title="Consumer groups" id="groups">
         <Filter loc={loc} value={filter} states={states} />
         {data && data.items.length > 0 ? (
-          <GroupTable groups={data.items} sort={sort} loc={loc} />
+          <GroupTable groups={data.items} paged={pages.length > 0 || data.next !== ""} sort={sort} loc={loc} />
         ) : (
           <Placeholder error={error} empty={data && (filter ? "No groups match the filter." : noGroups(data))} />
         )}
@@ -108,11 +108,11 @@ function Summary({ of: sync }: { of: GroupList["sync"] }): JSX.Element {
   );
 }
 
-function GroupTable({ groups, sort, loc }: { groups: GroupStatus[]; sort: string; loc: ViewLocation }): JSX.Element {
+function GroupTable({ groups, paged, sort, loc }: { groups: GroupStatus[]; paged: boolean; sort: string; loc: ViewLocation }): JSX.Element {
   const shared = sharedReasons(groups, (g) => g.group, (g) => [g.reason]);
   return (
     <div class="scroll">
-      <SharedReasons of={shared} unit="group" />
+      <SharedReasons of={shared} unit="group" paged={paged} />
       <table class="wide">
         <thead>
           <tr>

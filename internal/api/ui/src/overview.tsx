@@ -4,11 +4,12 @@ import { ActionButton } from "./dialog";
 import type { List, Partition, RouteInfo, Topic, Worker } from "./api";
 import { Chart } from "./chart";
 import { capabilities, retryPartition } from "./actions";
-import { bytes, bytesPerSecond, count, duration, perSecond, records, recoveryPoint } from "./format";
+import { bytes, bytesPerSecond, count, duration, exact, perSecond, records, recoveryPoint } from "./format";
 import { partitionCount } from "./health";
 import { type PollResult, useEvents, usePoll } from "./polling";
 import { EventLine, Stat, Placeholder, Panel, StateBar } from "./components";
 import { RouteDiagram } from "./diagram";
+import { eventLines } from "./events";
 
 export function Overview({ info, workers }: { info: RouteInfo; workers: PollResult<Worker[]> }): JSX.Element {
   const { status } = info;
@@ -33,7 +34,7 @@ export function Overview({ info, workers }: { info: RouteInfo; workers: PollResu
           {route.offsets && !route.promoted && (
             <Stat
               name="Identical offsets"
-              value={`${count(route.offsets.identical ?? 0)} of ${count(partitionCount(route))}`}
+              value={`${exact(route.offsets.identical ?? 0)} of ${exact(partitionCount(route))}`}
               note="partitions"
             />
           )}
@@ -64,8 +65,10 @@ export function Overview({ info, workers }: { info: RouteInfo; workers: PollResu
         <Panel title="Recent events" id="recent" aside={<a href="#/events">All events</a>}>
           {events.data && events.data.length > 0 ? (
             <ul class="events">
-              {events.data.slice(0, 5).map((e) => (
-                <EventLine key={e.id} of={e} />
+              {eventLines(events.data).slice(0, 5).map(([e, ...others]) => (
+                <EventLine key={e!.id} of={e!}>
+                  {others.length > 0 && <span class="reason">and more events of this type</span>}
+                </EventLine>
               ))}
             </ul>
           ) : (
@@ -85,7 +88,7 @@ function Halted({ n, can }: { n: number; can: boolean }): JSX.Element {
   const { data, error } = usePoll<List<Partition>>(`partitions?filter=halted&sort=state&limit=${maxListed}`);
   const found = data?.items.filter((p) => p.state === "halted") ?? [];
   return (
-    <Panel title="Halted partitions" id="halted" aside={n > found.length && <a href="#/topics?filter=halted">All {count(n)}</a>}>
+    <Panel title="Halted partitions" id="halted" aside={n > found.length && <a href="#/topics?filter=halted">All {exact(n)}</a>}>
       {!data && <Placeholder error={error} />}
       <ul class="problems">
         {[...new Set(found.map((p) => p.reason))].map((reason) => (

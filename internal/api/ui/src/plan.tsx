@@ -1,7 +1,7 @@
 // The details of a cutover: its steps, findings, clients, topics, partitions and groups.
 import type { ComponentChildren, JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import type { RouteKey, Schemas } from "./api";
+import type { Reason, RouteKey, Schemas } from "./api";
 import { Badge } from "./components";
 import type { Client, Plan } from "./cutover";
 import { exact, firstNames, partitionName, recoveryTime } from "./format";
@@ -24,7 +24,9 @@ export function planTitle(p: Plan): string {
 export function planLevel(p: Plan): Level {
   if (p.state === "running") return "pending";
   if (p.state === "canceled") return "ended";
-  if (p.state === "failed" || p.state === "timed_out" || p.blockers?.length) return "bad";
+  if (p.state === "failed" || p.state === "timed_out") return "bad";
+  // If only a working source blocks a failover, the headline says that it would succeed.
+  if (p.blockers?.length) return p.blockers.every((f) => f.code === ("source_reachable" satisfies Reason)) ? "warn" : "bad";
   const limited = p.state === "planned" && p.warnings?.length; // like a readiness with limits
   return limited || p.summary.exceptions?.length ? "warn" : "good";
 }
@@ -74,11 +76,14 @@ export function PlanDetails({ of: p, route }: { of: Plan; route: RouteKey }): JS
   );
 }
 
+/** Returns the cluster on which a rebuild, an undo or a failback deletes topics. */
+export const standbyOf = (p: Plan): string => (p.kind === "rebuild" || p.kind === "undo" ? p.target : p.source);
+
 /** Lists the records that a rebuild deletes. The confirmation covers exactly these, so they are never collapsed. */
 export function UniqueRecords({ of: p }: { of: Plan }): JSX.Element {
   return (
     <Table
-      title={`Records that only ${p.kind === "rebuild" || p.kind === "undo" ? p.target : p.source} has`}
+      title={`Records that only ${standbyOf(p)} has`}
       head={["Partition", "First offset", "Last offset", "Records", "Reason"]}
       items={p.unique_records}
       name={partitionName}

@@ -1,5 +1,5 @@
 // Hooks that poll the API while the browser tab is visible.
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { type ApiError, type List, type MirrorEvent, type RouteKey, type RouteList, type Schemas, type Worker, apiQuery, indexRoutes, now, read, selectedRoute, session } from "./api";
 
 /** The result of the last request. An error discards the earlier data, because it could show a good state that has ended. */
@@ -72,21 +72,34 @@ export const useCaller = (): Caller | undefined =>
   useLoaded("whoami", 5000, async (signal) => ({ sentToken: session.token !== "", ...(await read<Schemas["Caller"]>("whoami", signal)) })).data;
 
 /** Polls a list of each route, and joins the lists. If only some requests fail, the result has both data and an error. */
-function useLists<T>(path: string, routes: RouteKey[]): PollResult<(T & { routeKey: RouteKey })[]> {
-  const { data } = useLoaded(routes.length > 0 ? `${path} ${routes.join()}` : null, 3000, async (signal) => {
-    const one = async (routeKey: RouteKey) => (await read<List<T>>(`${path}&${apiQuery(routeKey)}`, signal)).items.map((item) => ({ ...item, routeKey }));
-    const results = await Promise.allSettled(routes.map(one));
+function useLists<T>(name: string, routes: RouteKey[], load: (route: RouteKey, signal: AbortSignal) => Promise<T[]>): PollResult<T[]> {
+  const { data } = useLoaded(routes.length > 0 ? `${name} ${routes.join()}` : null, 3000, async (signal) => {
+    const results = await Promise.allSettled(routes.map((route) => load(route, signal)));
     const lists = results.filter((r) => r.status === "fulfilled");
     return { data: lists.length > 0 ? lists.flatMap((r) => r.value) : undefined, error: results.find((r) => r.status === "rejected")?.reason as ApiError | undefined };
   });
   return data ?? {};
 }
 
-/** Returns the recent events of the routes, newest first. */
-export function useEvents(routes: RouteKey[], limit: number): PollResult<MirrorEvent[]> {
-  const { data, error } = useLists<MirrorEvent>(`events?sort=-id&limit=${Math.ceil(limit / routes.length)}`, routes);
+// The server keeps this many events of a route in memory. A cutover emits one for each topic, so a view that searched
+// only the newest thousand would not find the errors before the cutover.
+const retainedEvents = 10_000;
+
+/** Returns at most `limit` events of each route, newest first. After the first request, it reads only the new events. */
+export function useEvents(routes: RouteKey[], limit = retainedEvents): PollResult<MirrorEvent[]> {
+  const known = useRef(new Map<string, MirrorEvent[]>()).current; // by query, with the highest ID first
+  const { data, error } = useLists("events", routes, async (routeKey, signal) => {
+    const query = apiQuery(routeKey);
+    const earlier = known.get(query) ?? [];
+    known.delete(query); // after an error or a partial list, another leader may respond with other IDs
+    const page = await read<Schemas["EventList"]>(`events?sort=-id&limit=${limit}&since=${earlier[0]?.id ?? 0}&${query}`, signal);
+    const repeated = new Set(page.items.map((e) => e.first_id));
+    const all = [...page.items.map((e) => ({ ...e, routeKey })), ...earlier.filter((e) => !repeated.has(e.first_id))].slice(0, limit);
+    if (!page.partial) known.set(query, all);
+    return all;
+  });
   // The IDs are in the order of arrival at the leader, which differs from the order of time for the events of workers.
-  return { data: data?.sort((a, b) => Date.parse(b.time) - Date.parse(a.time)), error };
+  return { data: useMemo(() => data?.sort((a, b) => Date.parse(b.time) - Date.parse(a.time)), [data]), error };
 }
 
 // Of a worker's states in several routes, the first of this list is shown. `causeway workers list` uses the same order.
@@ -94,7 +107,7 @@ const workerStates = ["gone", "draining", "silent", "active", "standby"];
 
 /** Returns the workers, each with its total load from the routes. */
 export function useWorkers(routes: RouteKey[]): PollResult<Worker[]> {
-  const { data, error } = useLists<Worker>("workers?limit=1000", routes);
+  const { data, error } = useLists("workers", routes, async (route, signal) => (await read<List<Worker>>("workers?limit=1000&" + apiQuery(route), signal)).items);
   if (!data || error) return { error };
   const workers = new Map<string, Worker>();
   for (const w of data) {

@@ -6,6 +6,7 @@ import { duration } from "./format";
 import { usePoll } from "./polling";
 import { type ViewLocation, setQuery } from "./router";
 import { RunbookLink } from "./runbook";
+import { SharedReasons, sharedReasons } from "./table";
 
 type Change = Schemas["SyncChange"];
 type SyncState = Schemas["SyncState"];
@@ -45,7 +46,7 @@ export function Sync({ status, loc }: { status: Status; loc: ViewLocation }): JS
           <input type="search" defaultValue={filter} placeholder="text, then Enter" onChange={(e) => setQuery(loc, { filter: e.currentTarget.value, after: "" }, true)} />
         </label>
       </div>
-      {data && data.items.length > 0 ? <Changes plan={data} /> : <Placeholder error={error} empty={data ? noDifferences(data, filter) : "Comparing both clusters…"} />}
+      {data && data.items.length > 0 ? <Changes plan={data} paged={pages.length > 0 || data.next !== ""} /> : <Placeholder error={error} empty={data ? noDifferences(data, filter) : "Comparing both clusters…"} />}
       <Pager
         back={pages.length > 0}
         next={Boolean(data?.next)}
@@ -77,9 +78,14 @@ function ReadError({ name, of }: { name: string; of: SyncState }): JSX.Element |
   );
 }
 
-function Changes({ plan }: { plan: Plan }): JSX.Element {
+function Changes({ plan, paged }: { plan: Plan; paged: boolean }): JSX.Element {
+  const reason = (c: Change): string => c.reason || (plan[c.kind].enabled ? "" : "applied if sync is enabled");
+  // A shared reason starts with the status, which is all that its rows show.
+  const explanation = (c: Change): string => reason(c) && `${c.status}: ${reason(c)}`;
+  const shared = sharedReasons(plan.items, (c) => (c.kind === "acls" ? c.name : `${c.topic} ${c.name}`), (c) => [explanation(c)]);
   return (
     <div class="scroll">
+      <SharedReasons of={shared} unit="change" paged={paged} />
       <table class="wide changes">
         <thead>
           <tr>
@@ -97,7 +103,7 @@ function Changes({ plan }: { plan: Plan }): JSX.Element {
               <td data-label="Change">{describe(c)}</td>
               <td data-label="Status">
                 <Badge state={c.status} /> {c.status === "blocked" && <RunbookLink entry="sync_failed" />}
-                <small class="reason">{c.reason || (plan[c.kind].enabled ? "" : "applied if sync is enabled")}</small>
+                {!shared.has(explanation(c)) && <small class="reason">{reason(c)}</small>}
               </td>
             </tr>
           ))}

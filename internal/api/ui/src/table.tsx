@@ -29,7 +29,7 @@ export function Table<T>({ title, head, items, cells, name, children }: Props<T>
       {children}
       {name && (items.length > pageSize || filter) && (
         <div class="filter">
-          <input type="search" aria-label={"Filter " + title} placeholder="filter by name" value={filter} onInput={(e) => setFilter(e.currentTarget.value)} />
+          <input type="search" aria-label={"Filter " + (title ?? head[0])} placeholder="filter by name" value={filter} onInput={(e) => setFilter(e.currentTarget.value)} />
           <span class="quiet">
             {exact(found.length)} of {exact(items.length)}
           </span>
@@ -77,13 +77,14 @@ export function sharedReasons<T>(items: T[], name: (item: T) => string, reasons:
   return new Map(repeated.sort(([, a], [, b]) => b.length - a.length).slice(0, maxShared));
 }
 
-export function SharedReasons({ of, unit }: { of: Shared; unit: string }): JSX.Element {
+/** Set `paged` if the server has more rows than the page, because the numbers then are not totals. */
+export function SharedReasons({ of, unit, paged }: { of: Shared; unit: string; paged?: boolean }): JSX.Element {
   return (
     <ul class="problems">
       {[...of].map(([text, names]) => (
         <li key={text}>
           <span class="reason">
-            <strong>{plural(names.length, unit)}</strong>: {text}
+            <strong>{plural(names.length, unit) + (paged ? " on this page" : "")}</strong>: {text}
             <small class="reason">{firstNames(names)}</small>
           </span>
         </li>

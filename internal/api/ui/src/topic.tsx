@@ -50,7 +50,7 @@ export function Topic({ name, status, workers, loc }: { name: string; status: St
         </Panel>
       </div>
       <Panel title="Partitions" id="partitions">
-        <SharedReasons of={shared} unit="partition" />
+        <SharedReasons of={shared} unit="partition" paged={pages.length > 0 || Boolean(data?.next)} />
         {data ? (
           <div class="scroll">
             <table class="wide">

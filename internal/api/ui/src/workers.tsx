@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { ActionButton } from "./dialog";
 import { type RouteInfo, type Status, type Worker, routeTitle } from "./api";
 import { drainWorker, enableWorker, capabilities, rebalance } from "./actions";
-import { bytesPerSecond, count, firstNames, perSecond } from "./format";
+import { bytesPerSecond, exact, firstNames, perSecond } from "./format";
 import { type PollResult, useEvents } from "./polling";
 import { Badge, EventLine, Placeholder, Panel, Stat } from "./components";
 
@@ -11,7 +11,7 @@ const membershipEvents = new Set(["rebalance_started", "rebalance_finished", "wo
 const shown = 50;
 
 export function Workers({ status, routes, workers }: { status: Status; routes: RouteInfo[]; workers: PollResult<Worker[]> }): JSX.Element {
-  const events = useEvents(routes.map((r) => r.key), 500);
+  const events = useEvents(routes.map((r) => r.key));
   const can = capabilities(status).workers;
   const recent = (events.data ?? []).filter((e) => membershipEvents.has(e.type)).slice(0, shown);
   const maxPartitions = Math.max(1, ...(workers.data ?? []).map((w) => w.partitions));
@@ -49,7 +49,7 @@ export function Workers({ status, routes, workers }: { status: Status; routes: R
                     </td>
                     <td data-label="Version">{w.version ?? "unknown"}</td>
                     <td data-label="Partitions">
-                      <meter min={0} max={maxPartitions} value={w.partitions} aria-hidden="true" /> {count(w.partitions)}
+                      <meter min={0} max={maxPartitions} value={w.partitions} aria-hidden="true" /> {exact(w.partitions)}
                     </td>
                     <td data-label="Records" class="number">
                       {perSecond(w.records_per_second)}
@@ -81,7 +81,7 @@ export function Workers({ status, routes, workers }: { status: Status; routes: R
               ))}
             </ul>
           ) : (
-            <Placeholder error={events.error} empty={events.data && "No workers have joined or left, and no partitions have moved, since this process started."} />
+            <Placeholder error={events.error} empty={events.data && "No recent events are about workers or rebalances."} />
           )}
         </Panel>
       )}
