@@ -227,10 +227,10 @@ func TestInventoryOfRealBrokers(t *testing.T) {
 	require.NoError(t, j.deps.Source.Groups.CommitGroup(ctx, "audit", groups.Offsets{{Topic: topic}: {}}, false))
 	source.Client(t, kgo.ShareGroup("queue"), kgo.ConsumeTopics(topic))
 	require.Empty(t, j.deps.Source.Admin.CreateBindings(ctx, acls("allow app write transactional_id tx")))
-	admin := kadm.NewClient(source.Client(t))
-	_, err := admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "app", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
+	client := kadm.NewClient(source.Client(t))
+	_, err := client.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "app", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
 	require.NoError(t, err)
-	_, err = admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
+	_, err = client.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("app")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
 	}})
 	require.NoError(t, err)

@@ -36,7 +36,7 @@ func staticOperations() []operation {
 }
 
 func redirectToStartPage(ex *exchange, r *http.Request) error {
-	http.Redirect(ex.response, r, cmp.Or(ex.server.deps.StartPage, "/ui/"), http.StatusFound)
+	http.Redirect(ex.response, r, cmp.Or(ex.server.deps.StartPage, "/ui/"), http.StatusFound) //nolint:gosec // not from the request
 	return nil
 }
 

@@ -347,7 +347,7 @@ func (c *company) post(url, body string) string {
 // changingParts of the output depend on the machine, or on the order in which goroutines run.
 var changingParts = []struct{ pattern, replacement string }{
 	{`(?m)^(\[\d+/\d+\] |waiting|running|Start the clients on \S+ now).*$`, ""}, // the progress of a command
-	{`(?m)^process  .*$`, ""},                      // the end of the status
+	{`(?m)^process  .*$`, ""}, // the end of the status
 	{`(?m), [\d,]+ records?/s, .*$`, ""},
 	{`\b\d{8}-\d{6}\.\d{3}-\w+`, "ID"},
 	{`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?Z?`, "TIME"},

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -128,8 +129,7 @@ func (l *ledger) counts() Counts {
 	defer l.mu.Unlock()
 	counts := Counts{Repeated: l.repeated, Duplicates: l.duplicates}
 	var readLater [partitions]bool
-	for number := len(l.records) - 1; number >= 0; number-- {
-		state := l.records[number]
+	for number, state := range slices.Backward(l.records) {
 		if state&written != 0 {
 			counts.Written++
 		}
