@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -113,8 +114,8 @@ func (o *Opposite) originalNames(spec route.Spec, topics map[string]observe.Topi
 	return originals, checkSize(originals)
 }
 
-// maxOriginalNamesBytes keeps the record of the run-time routes below the size limit of a znode, which is 1 MiB.
-const maxOriginalNamesBytes = 768 << 10
+// maxOriginalNamesBytes leaves a tenth of the catalog for the other fields and the other routes.
+const maxOriginalNamesBytes = coordination.MaxRoutesBytes * 9 / 10
 
 func checkSize(originals map[string]string) error {
 	size := 0

@@ -57,9 +57,12 @@ func ReadRoutes(ctx context.Context, from Catalog) (StoredRoutes, error) {
 	return decodeRoutes(text)
 }
 
+// MaxRoutesBytes is the size limit of StoredRoutes as JSON. ZooKeeper stores the text as an escaped string, which can be
+// twice as long.
+const MaxRoutesBytes = offsets.MaxDocumentBytes / 2
+
 // UpdateRoutes changes the routes in a catalog with compare-and-set. It may call change more than once.
 func UpdateRoutes(ctx context.Context, in Catalog, change func(*StoredRoutes) error) error {
-	const maxBytes = offsets.MaxDocumentBytes / 2 // ZooKeeper stores the text as an escaped string
 	return in.Update(ctx, func(old []byte) ([]byte, error) {
 		stored, err := decodeRoutes(old)
 		if err != nil {
@@ -69,9 +72,9 @@ func UpdateRoutes(ctx context.Context, in Catalog, change func(*StoredRoutes) er
 			return nil, err
 		}
 		text, err := json.Marshal(stored)
-		if len(text) > maxBytes {
+		if len(text) > MaxRoutesBytes {
 			err = fmt.Errorf("%w: the stored routes would need %d bytes, but the limit is %d",
-				route.ErrInvalid, len(text), maxBytes)
+				route.ErrInvalid, len(text), MaxRoutesBytes)
 		}
 		return text, err
 	})
