@@ -473,3 +473,22 @@ func TestRemovalOfTheReverseDirectionDoesNotDelayAFailover(t *testing.T) {
 	_, err = p.forward.manager.Start(ctx, Request{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}})
 	require.NoError(t, err)
 }
+
+// The route's name selects the opposite direction before a failback has ended, and has copied its plans there.
+func TestOppositeDirectionListsThePlansDuringAFailback(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	promote := p.run(Options{Kind: Promote})
+	listed := make(chan []Plan, 1)
+	p.reverse.wrote = sync.OnceFunc(func() {
+		plans, _ := p.reverse.manager.Plans(t.Context())
+		listed <- plans
+	})
+	failback := p.run(Options{Kind: Failback})
+
+	states := map[string]planstate.State{}
+	for _, plan := range <-listed {
+		states[plan.ID] = plan.State
+	}
+	require.Equal(t, map[string]planstate.State{promote.ID: planstate.Done, failback.ID: planstate.Running}, states)
+}

@@ -70,8 +70,7 @@ func (d directions) hasWork() bool {
 // forward one. Its copy of a record says "mirrored" until the reverse direction has returned the topic, so the result is
 // also valid without that direction.
 func (d directions) needsReverse() bool {
-	startsReverse := func(running *storedPlan) bool { return running.Data.procedure().Reverses }
-	if slices.ContainsFunc(d.own.plans.Running(), startsReverse) || d.own.Has(topicstate.Target, topicstate.Mirrored) {
+	if slices.ContainsFunc(d.own.plans.Running(), reverses) || d.own.Has(topicstate.Target, topicstate.Mirrored) {
 		return true
 	}
 	if d.opposite == nil {
@@ -86,6 +85,9 @@ func (d directions) needsReverse() bool {
 	}
 	return len(d.opposite.plans.Running()) > 0 || back.expectsNewTopics()
 }
+
+// reverses reports whether a plan hands its topics to the opposite direction.
+func reverses(stored *storedPlan) bool { return stored.Data.procedure().Reverses }
 
 // listing publishes directions.uses in the catalogs. Every process needs the result for its API, also without a leader and
 // while a cluster is lost. Only the listing of the forward direction is used. It is safe for concurrent use.

@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -153,20 +154,40 @@ func (m *Manager) AbandonRebuild(ctx context.Context, topic string) (bool, error
 	return current.rebuilds.abandon(ctx, topic)
 }
 
-// Plans lists the stored plans, oldest first, without their reports. After a failback, they include the plans of the
-// opposite direction.
+// Plans lists the stored plans, oldest first, without their reports. From the start of a failback, they include the
+// plans of the opposite direction.
 func (m *Manager) Plans(ctx context.Context) ([]Plan, error) {
 	current, err := m.leading(ctx)
 	if err != nil {
 		return nil, err
 	}
-	stored := current.plans.List().All()
+	// The originals are read first, because a failback ends only after it has copied them.
+	originals := m.plansToInherit()
+	stored := slices.Concat(originals, current.plans.List().All())
+	slices.SortStableFunc(stored, func(a, b *storedPlan) int { return cmp.Compare(a.ID, b.ID) })
+	stored = slices.CompactFunc(stored, func(a, b *storedPlan) bool { return a.ID == b.ID })
+
 	all := make([]Plan, len(stored))
 	for i := range stored {
 		all[i] = describe(stored[i])
 		all[i].Report = Report{}
 	}
 	return all, nil
+}
+
+// plansToInherit returns the plans of the opposite direction while it hands topics to this one. The route's name selects
+// this direction as soon as it has the topics, but driver.copyPlans runs only at the end of the plan.
+func (m *Manager) plansToInherit() []*storedPlan {
+	manager, _ := m.deps.Opposite.Manager()
+	opposite := manager.loaded()
+	if opposite == nil {
+		return nil
+	}
+	plans := opposite.plans.List()
+	if !slices.ContainsFunc(plans.Running(), reverses) {
+		return nil
+	}
+	return plans.All()
 }
 
 // Plan returns the progress and the report of a plan. It returns *route.NotFoundError for an unknown ID.

@@ -161,7 +161,11 @@ func toPlansOfBothDirections(pair directionPair) error {
 	var failures []error
 	for _, direction := range pair.both() {
 		var own List[cutover.Plan]
-		if _, err := pair.get(direction, "/api/v1/cutovers?limit="+strconv.Itoa(maxLimit), &own); err != nil {
+		found, err := pair.get(direction, "/api/v1/cutovers?limit="+strconv.Itoa(maxLimit), &own)
+		if err == nil && !found { // the leader has just removed the direction
+			err = direction.notRunningError()
+		}
+		if err != nil {
 			failures = append(failures, err)
 		}
 		plans = append(plans, own.Items...)

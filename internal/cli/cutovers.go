@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -20,6 +21,7 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]cutover.Plan, error) {
 			return c.Cutovers(ctx)
 		},
+		merge: withoutInheritedPlans,
 		table: func(t *table, plans []routed[cutover.Plan]) {
 			t.row("ROUTE", "ID", "KIND", t.colorize("STATE"), "STARTED", "TOPICS")
 			for i := range plans {
@@ -54,4 +56,18 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 
 	return group("cutovers", "Show, cancel, undo or retire cutovers", list.command(), describe.command(),
 		cancel.command(), newCutover(cutover.Undo, stdout, stderr), newCutover(cutover.Retire, stdout, stderr))
+}
+
+// withoutInheritedPlans lists a plan once, although both directions of its route have it from the start of a failback.
+func withoutInheritedPlans(plans []routed[cutover.Plan]) []routed[cutover.Plan] {
+	isOriginal := func(p *routed[cutover.Plan]) bool { return p.id.Direction == p.item.Direction }
+	originals := map[[2]string]bool{} // by route and ID
+	for i := range plans {
+		if p := &plans[i]; isOriginal(p) {
+			originals[[2]string{p.id.Name, p.item.ID}] = true
+		}
+	}
+	return slices.DeleteFunc(plans, func(p routed[cutover.Plan]) bool {
+		return !isOriginal(&p) && originals[[2]string{p.id.Name, p.item.ID}]
+	})
 }

@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -226,9 +227,13 @@ func (s *story) run(ctx context.Context, limit time.Duration) {
 
 // update moves the applications as the cutovers require, and publishes the state.
 func (s *story) update(ctx context.Context) error {
-	plans, err := s.api.Cutovers(ctx) // fails while a direction of the route starts or is removed
+	api := s.api.ForRoute(s.api.Route) // its Partial covers only this request
+	plans, err := api.Cutovers(ctx)    // fails while a direction of the route starts or is removed
 	if err != nil {
 		return fmt.Errorf("failed to list the cutovers: %w", err)
+	}
+	if api.Partial() && s.running != nil {
+		return errors.New("the list of cutovers is partial, so it may lack the one that is running")
 	}
 	s.observe(plans)
 
@@ -253,16 +258,13 @@ func (s *story) update(ctx context.Context) error {
 	return err
 }
 
-// observe applies a list of cutovers. While a direction starts or is removed, the list can lack that direction's plans. A
-// plan therefore counts as running until it is listed with another state. Otherwise the applications would start again on
-// the cluster that a promote has just left, and their records would be stranded.
+// observe applies a list of cutovers.
 func (s *story) observe(plans []cutover.Plan) {
+	s.running = nil
 	for i := range plans {
 		plan := &plans[i]
 		if plan.State == planstate.Running {
 			s.running = plan
-		} else if s.running != nil && s.running.ID == plan.ID {
-			s.running = nil
 		}
 		for _, a := range s.placed {
 			a.apply(plan, s.clusters)

@@ -58,13 +58,3 @@ func TestNextStepFollowsTheCutovers(t *testing.T) {
 		require.Equal(t, row.want, s.nextStep(), name)
 	}
 }
-
-func TestPromoteRunsUntilItIsListedAsFinished(t *testing.T) {
-	t.Parallel()
-	s := storyWithoutKafka()
-	s.observe([]cutover.Plan{{ID: string(cutover.Promote), Kind: cutover.Promote, State: planstate.Running}})
-	s.observe([]cutover.Plan{done(cutover.Failback, dca1, 1)})
-	require.NotNil(t, s.running)
-	s.observe([]cutover.Plan{done(cutover.Promote, sjc1, 2)})
-	require.Nil(t, s.running)
-}
