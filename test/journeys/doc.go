@@ -78,5 +78,6 @@
 //
 // A code block with the fence "```console journey=NAME" shows steps of that journey. Write each step after "$ ", without
 // its "# pages" comment. The flag -update adds the output, and the journey fails when that output is out of date. The
-// steps on one page are in the journey's order: each is the first equal step after the previous one.
+// steps on one page are in the journey's order: each is the first equal step after the previous one. Do not indent the
+// block, not even in a list.
 package journeys

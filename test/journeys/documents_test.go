@@ -17,6 +17,8 @@ import (
 var (
 	// excerptBlock matches a code block that shows steps of a journey. Its groups are the journey's name and the block's text.
 	excerptBlock = regexp.MustCompile("(?ms)^```console journey=(\\S+)\n(.*?)^```$")
+	// anyExcerptFence matches every line that is meant to open such a block, also in a list or a quotation.
+	anyExcerptFence = regexp.MustCompile("(?m)^[ \t>]*(```|~~~).*journey=.*")
 	// prompt matches the line of one command in such a block.
 	prompt = regexp.MustCompile(`(?m)^\$ (.*)\n`)
 )
@@ -104,10 +106,14 @@ func terminalOutput(output string) string {
 	return output + "\n"
 }
 
-// Nothing would compare the output in a block whose journey was renamed.
-func TestDocumentsShowOnlyExistingJourneys(t *testing.T) {
+// Nothing would compare the output in a block that is indented, or whose journey was renamed.
+func TestEveryExcerptIsChecked(t *testing.T) {
 	for _, path := range documentPaths(t) {
-		for _, block := range excerptBlock.FindAllStringSubmatch(readFile(t, path), -1) {
+		text := readFile(t, path)
+		unchecked := anyExcerptFence.FindAllString(excerptBlock.ReplaceAllString(text, ""), -1)
+		require.Empty(t, unchecked, "%s: write the fence as \"```console journey=NAME\", and do not indent the block", path)
+
+		for _, block := range excerptBlock.FindAllStringSubmatch(text, -1) {
 			require.FileExists(t, "testdata/TestJourneys/"+block[1]+".txt", path)
 		}
 	}
