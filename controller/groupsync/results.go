@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"time"
 
@@ -239,5 +240,10 @@ func (p *plan) metadataFor(source route.Partition, offset route.Offset) (metadat
 		latest.metadata != "" && found && safe.offset == offset && p.partition(source).checkpoint.Identical():
 		return safe.metadata, false
 	}
-	return "", latest.metadata != ""
+	return "", latest.metadata != "" && !memberID.MatchString(latest.metadata)
 }
+
+// memberID matches the ID that a coordinator gives a member of a classic group: its client ID or instance ID, and a UUID.
+// franz-go commits that ID as metadata by default, and never reads it. The ID of a member of a KIP-848 group is only
+// base64, as is the state of other libraries, so it still counts as metadata.
+var memberID = regexp.MustCompile(`^[\w.-]*-[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}$`)

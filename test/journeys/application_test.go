@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/test/simulation"
 )
@@ -58,7 +57,7 @@ func (a *application) start(topic, bootstrap string) string {
 }
 
 func (a *application) consume(client *kgo.Client) {
-	ctx := kgo.PreCommitFnContext(context.Background(), withoutMetadata)
+	ctx := context.Background()
 	for {
 		fetches := client.PollFetches(ctx)
 		if fetches.IsClientClosed() {
@@ -69,16 +68,6 @@ func (a *application) consume(client *kgo.Client) {
 		a.mu.Unlock()
 		_ = client.CommitUncommittedOffsets(ctx) // a failure shows as repeated records
 	}
-}
-
-// withoutMetadata commits as Kafka's Java consumer does. franz-go would store its member ID with each offset.
-func withoutMetadata(request *kmsg.OffsetCommitRequest) error {
-	for _, topic := range request.Topics {
-		for i := range topic.Partitions {
-			topic.Partitions[i].Metadata = nil
-		}
-	}
-	return nil
 }
 
 func (a *application) produce(count int) string {

@@ -103,8 +103,6 @@ func (c Config) Settings() config.File {
 		file.Route.Sync.Groups.Include = append(file.Route.Sync.Groups.Include, w.group)
 	}
 	file.Route.Sync.Groups.Interval = yamlconf.Duration(time.Second)
-	// franz-go commits its member ID as metadata, which counts as state once that member has left.
-	file.Route.Readiness.Ignore = []string{"application_state"}
 	file.Worker.CommitInterval = yamlconf.Duration(time.Second)
 	return file
 }
