@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // advice is what Plan.Next depends on.
@@ -56,7 +57,7 @@ func adviceFor(data *planData, both directions, view *gateways.View) string {
 	for name, topic := range data.Topics {
 		copies = append(copies, regexp.QuoteMeta(topic.Target))
 		renamed = renamed || used.Reverses && topic.Target != name
-		next.stranded = next.stranded || !rebuilt[name] && gaps.HasStranded(both.own.gaps[name])
+		next.stranded = next.stranded || !rebuilt[name] && gaps.HasStranded(both.gapsOf(name, topic.Target))
 	}
 	next.scope.Route = next.id.Name
 	next.scope.Patterns = data.Patterns
@@ -120,10 +121,33 @@ func (a *advice) afterReverse() string {
 	return a.clients("Start", a.target) + " Cluster " + a.source + " is now their standby."
 }
 
+// The advice for stranded records has two parts, so that NoteExport can replace the first.
+const (
+	exportAdvice = "Save the records that only "
+	acceptAdvice = ", and then run "
+)
+
+// NoteExport removes the advice to export stranded records from a finished failback, because the client has saved all of
+// them to a file. The server does not know of that export.
+func (p *Plan) NoteExport(file string) {
+	_, accept, found := strings.Cut(p.Next, acceptAdvice)
+	if !found || !strings.HasPrefix(p.Next, exportAdvice) {
+		return
+	}
+	p.Next = fmt.Sprintf("The records that only %s has are in %s. To confirm that %s lacks them, run %s",
+		p.Source, file, p.Target, accept)
+	for i := range p.Warnings {
+		if warning := &p.Warnings[i]; warning.Code == status.StrandedRecords {
+			warning.Remedy = ""
+			warning.Commands = nil
+		}
+	}
+}
+
 func (a *advice) afterFailback() string {
 	if a.stranded && !a.paused {
-		return fmt.Sprintf("Save the records that only %s has with `%s`, and then run `%s`.",
-			a.source, a.scope.Line("gaps export FILE"), a.scope.Line("gaps accept"))
+		export := fmt.Sprintf("%s%s has with `%s`", exportAdvice, a.source, a.scope.Line("gaps export FILE"))
+		return export + acceptAdvice + "`" + a.scope.Line("gaps accept") + "`."
 	}
 	switch moveBack := a.scope.Line("promote --reverse --to " + a.source); {
 	case a.paused:

@@ -167,6 +167,10 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	}
 	if earlier != nil && (earlier.State == planstate.Running || !d.req.NarrowerThan(earlier.Topics, names)) {
 		report, err = d.leader.join(ctx, earlier.ID, d.req)
+		if report.Kind == Failback && report.State == planstate.Done { // its gaps may have been accepted since
+			d.data.CompanionAdvice = earlier.Data.CompanionAdvice
+			report.Next = adviceFor(&d.data, d.leader.pair.directions(), d.leader.registry.View())
+		}
 	} else {
 		d.data.Reverse = false
 		d.data.setPartitions(d.chosen.finished, nil)
@@ -260,8 +264,10 @@ func (d *draft) dryRun(ctx context.Context) (*storedPlan, error) {
 	d.notes = try.notes.Distinct(try.policy, try.found) // the steps report their own facts again
 	d.policy = try.policy
 	all := slices.Concat(try.notes, try.found)
-	planned.Blockers = all.List(try.context(), finding.Refuses, finding.Fails)
-	planned.Warnings = all.List(try.context(), finding.Warns, finding.Waits)
+	texts := try.context()
+	texts.Forecast = true
+	planned.Blockers = all.List(texts, finding.Refuses, finding.Fails)
+	planned.Warnings = all.List(texts, finding.Warns, finding.Waits)
 	if len(planned.Blockers) > 0 && d.data.movesClients() {
 		for i := range planned.Warnings {
 			if waitsForClient(planned.Warnings[i]) {

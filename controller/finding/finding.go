@@ -53,6 +53,7 @@ type Context struct {
 	Route          string   // the name of the route, for commands whose scope names no other
 	Source, Target string   // the names of the clusters
 	Reverses       bool     // the source becomes the standby
+	Forecast       bool     // the plan has not started; see status.Entry.Forecast
 	Gateways       []string // the IDs of the gateways that the plan moves
 	// Command is the operator's command. Its patterns limit the commands that name no topics.
 	Command cmdline.Cutover
@@ -135,6 +136,9 @@ func (c Context) describe(reason Reason, ruled ruling, facts []Fact) Finding {
 	text := reason.Code.Entry().TextIn(c.Procedures...)
 	if reason.OfStatus {
 		text = reason.Code.Entry().Text()
+	}
+	if c.Forecast {
+		text.Summary = cmp.Or(reason.Code.Entry().Forecast, text.Summary)
 	}
 	found.Summary = strings.ReplaceAll(c.withClusters(text.Summary), "{name}", reason.Name)
 	if found.Accepted || reason.Resolved {

@@ -141,6 +141,9 @@ func addGroups(s *status.Summary, totals *status.GroupTotals, problems []problem
 	if resuming < totals.Count+unsynced {
 		none = "None of those that can resume"
 	}
+	if slices.ContainsFunc(problems, func(p problem) bool { return p.Code == status.GroupReadsOtherTopics }) {
+		none = "In the mirrored topics, n" + none[1:] // the totals omit the other topics
+	}
 	if totals.Skipping.Groups == 0 && totals.Repeating.Groups == 0 {
 		add(s, factGroups, text+".", none+" skips or repeats a record.")
 		return

@@ -32,6 +32,9 @@ func OfPlan(plan *cutover.Plan, outlook Outlook, c Context) *status.Summary {
 	if plan.RebuildsAll() {
 		problems = without(problems, status.TopicRebuilt) // the operator has asked for it, and a fact lists the topics
 	}
+	if plan.Unchanged && plan.Kind == cutover.Failback { // the facts have the old result, and Next has what is left to do
+		problems = without(problems, status.StrandedRecords, status.TopicRebuilt)
+	}
 	if c.ExportFile != "" && plan.State == planstate.Done { // a fact has the exported records
 		problems = slices.DeleteFunc(problems, func(p problem) bool {
 			return p.label == labelWarning && p.Remedy == "" && (p.Code == status.StrandedRecords || p.Code == status.OnlyCopy)

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/summary"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
@@ -40,6 +41,7 @@ type cutoverCommand struct {
 
 	clusters     summary.Context          // has the names of the clusters once a plan has shown them
 	complete     func(line string) string // adds the flags of the operator to a command
+	exportedGaps []routed[gaps.Gap]       // the gaps whose records are in exportFile
 	acceptedGaps bool                     // the command has accepted exported gaps
 }
 
@@ -134,7 +136,11 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 		}
 	}
 
-	exported := c.exportFile != "" && c.request.Discard != nil
+	savedGaps := c.hasExportedAllGaps(ctx, directionOf(mirror, &plan), &plan)
+	if savedGaps {
+		plan.NoteExport(c.exportFile)
+	}
+	exported := savedGaps || c.exportFile != "" && c.request.Discard != nil
 	if exported || plan.Unchanged && c.acceptedGaps {
 		plan.Unchanged = plan.Unchanged && !c.acceptedGaps
 		c.summarize(&plan)
@@ -203,7 +209,7 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 		}
 	}
 
-	exported, err := c.exportStranded(ctx, mirror, plan)
+	c.exportedGaps, err = c.exportStranded(ctx, mirror, plan)
 	if err != nil {
 		return shown, fmt.Errorf("%w; nothing was changed. To continue without a complete export, omit --export-stranded: `%s`",
 			err, c.withoutExport(plan))
@@ -212,5 +218,5 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 		// No blocker is left, so each listed record is exported or accepted. An empty list also excludes later records.
 		c.request.Discard = append([]copyscan.UniqueRange{}, plan.UniqueRecords...)
 	}
-	return shown, c.acceptExported(ctx, mirror, exported)
+	return shown, c.acceptExported(ctx, mirror)
 }

@@ -30,8 +30,8 @@ func (c *cutoverCommand) acceptsExported(code status.Code) bool {
 
 // acceptExported accepts the exported gaps whose risks are in --accept. It prints that at once, because the plan may still be
 // refused or end early.
-func (c *cutoverCommand) acceptExported(ctx context.Context, mirror *client.Client, exported []routed[gaps.Gap]) error {
-	exported = slices.DeleteFunc(exported, func(g routed[gaps.Gap]) bool {
+func (c *cutoverCommand) acceptExported(ctx context.Context, mirror *client.Client) error {
+	exported := slices.DeleteFunc(slices.Clone(c.exportedGaps), func(g routed[gaps.Gap]) bool {
 		return !g.item.Accepted.IsZero() || !c.acceptsExported(g.item.Code)
 	})
 	if len(exported) == 0 {
@@ -43,6 +43,29 @@ func (c *cutoverCommand) acceptExported(ctx context.Context, mirror *client.Clie
 	c.acceptedGaps = true
 	fmt.Fprintf(c.stderr, "%s accepted\n", human.Plural(len(exported), "exported gap"))
 	return nil
+}
+
+// hasExportedAllGaps reports whether the file has all gaps that a finished failback has left to accept. A producer may have
+// written between the export and the end of the plan, and `gaps accept` would give up those records too.
+func (c *cutoverCommand) hasExportedAllGaps(ctx context.Context, mirror *client.Client, plan *cutover.Plan) bool {
+	if len(c.exportedGaps) == 0 || plan.Kind != cutover.Failback || plan.State != planstate.Done {
+		return false
+	}
+	knownGaps, err := strandedGaps(ctx, mirror, plan)
+	if err != nil { // the advice of the server is safe
+		return false
+	}
+
+	needsExport := func(known routed[gaps.Gap]) bool {
+		gap := &known.item
+		covers := func(exported routed[gaps.Gap]) bool {
+			saved := &exported.item
+			return gapPartition(saved) == gapPartition(gap) && saved.From == gap.From && saved.To == gap.To
+		}
+		hasRecords := gap.Kind != offsets.GapTruncated
+		return hasRecords && gap.Accepted.IsZero() && !slices.ContainsFunc(c.exportedGaps, covers)
+	}
+	return !slices.ContainsFunc(knownGaps, needsExport)
 }
 
 // exportStranded exports the gaps that the source of a plan has in its topics, and returns them. It does nothing without

@@ -409,6 +409,23 @@ func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 	}
 }
 
+func TestFailbackAdvisesAnotherExportOnlyIfTheFileLacksRecords(t *testing.T) {
+	t.Parallel()
+	for end, lacks := range map[route.Offset]bool{42: false, 45: true} {
+		f := &fakeCutovers{result: planstate.Done}
+		f.change = func(_ string, p *cutover.Plan) {
+			if p.State == planstate.Done { // a producer may have written after the export
+				f.gaps = []gaps.Gap{strandedGap("orders", end)}
+				p.Next = "Save the records that only a has with `causeway gaps export FILE`, and then run `causeway gaps accept`."
+			}
+		}
+		code, stdout, stderr := f.run(t, "failback --yes --export-stranded "+filepath.Join(t.TempDir(), "stranded.jsonl"))
+		require.Equal(t, exitOK, code, stderr)
+		require.Equal(t, lacks, strings.Contains(stdout, "causeway gaps export"), stdout)
+		require.Contains(t, stdout, "causeway gaps accept")
+	}
+}
+
 func TestRepeatedFailbackThatAcceptsGapsIsNotReportedAsUnchanged(t *testing.T) {
 	t.Parallel()
 	for flags, accepts := range map[string]bool{"": false, "--accept stranded_records": true} {

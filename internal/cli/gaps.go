@@ -94,6 +94,10 @@ func newGaps(stderr io.Writer) *cobra.Command {
 }
 
 func gapRows(out *table, knownGaps []routed[gaps.Gap]) {
+	if len(knownGaps) == 0 {
+		out.row("No known gap was found.")
+		return
+	}
 	out.row("ROUTE", "CLUSTER", "PARTITION", "KIND", "FIRST", "LAST", "OFFSETS", "ACCEPTED")
 	for i := range knownGaps {
 		g := &knownGaps[i].item
@@ -160,7 +164,8 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 			}
 			t := newTable(stderr)
 			routeResults[gaps.Gap]{items: knownGaps}.rows(t, gapRows)
-			_ = t.flush() // a failed write to stderr cannot be reported
+			t.blocks[0].drop("ACCEPTED") // it would still say "no"
+			_ = t.flush()                // a failed write to stderr cannot be reported
 			if err = unknownEnds(knownGaps); err != nil {
 				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, "+
 					"run %s. "+

@@ -212,7 +212,7 @@ causeway cutovers undo:
     topics on the target, and copies them again. Records that exist only there block it until you export or accept them.
   examples: |
     causeway cutovers undo --topics orders
-    causeway cutovers undo --export-stranded drill.jsonl --accept topic_rebuilt
+    causeway cutovers undo --export-stranded drill.jsonl
 causeway failback:
   text: |
     The command waits until the producers on the old source have stopped, and gives up after `--timeout`.
@@ -222,7 +222,7 @@ causeway failback:
     exist only there block it until you export or accept them.
   examples: |
     causeway failback --dry-run
-    causeway failback --export-stranded stranded.jsonl --accept stranded_records,topic_rebuilt
+    causeway failback --export-stranded stranded.jsonl
     causeway failback --rebuild --topics orders --export-stranded orders.jsonl
 causeway failover:
   text: |

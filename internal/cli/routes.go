@@ -76,8 +76,17 @@ func routeRows(t *table, routes []api.RouteInfo) {
 		t.row(info.Name, info.Source, info.Target, t.colorize(string(r.State)), cmp.Or(string(r.Failover), "-"),
 			human.Count(partitionCount(r)),
 			countText(r.LagRecords), recoveryPointText(r.RecoveryPointSeconds),
-			human.Throughput(r.BytesPerSecond), r.Reason)
+			human.Throughput(r.BytesPerSecond), problemOf(r))
 	}
+}
+
+// problemOf returns why a route is not healthy, or else the most important reason why it is not ready for a failover.
+func problemOf(r *status.Route) string {
+	limit := slices.IndexFunc(r.Conditions, func(c status.Condition) bool { return c.Failover != "" })
+	if r.Reason != "" || limit < 0 {
+		return r.Reason
+	}
+	return r.Conditions[limit].Summary
 }
 
 func partitionCount(r *status.Route) (n int) {

@@ -93,7 +93,9 @@ type planProgress struct {
 }
 
 func (s *planProgress) update(p *cutover.Plan, now time.Time) {
-	if n := len(p.Topics) - len(p.Remaining); n > s.topics && len(p.Remaining) > 0 && p.Next != "" {
+	// Only the clients of topics that move are waiting for this line. After any other cutover, the report is early enough.
+	clientsWait := p.Kind.HasDestination() && len(p.Remaining) > 0 && p.Next != ""
+	if n := len(p.Topics) - len(p.Remaining); n > s.topics && clientsWait {
 		s.topics = n
 		s.screen.printf("%d of %d topics are finished; not finished: %s. For the finished topics: %s",
 			n, len(p.Topics), human.FirstNames(p.Remaining), p.Next)

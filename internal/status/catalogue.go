@@ -42,6 +42,8 @@ type Entry struct {
 	Severity Severity `json:"severity" yaml:"severity"`
 	Summary  string   `json:"summary"  yaml:"summary"` // a lowercase phrase
 	Remedy   string   `json:"remedy"   yaml:"remedy"`  // whole sentences, with commands in backquotes
+	// Forecast replaces Summary in a dry run or a refusal, if Summary would read as a change that was already made.
+	Forecast string `json:"-" yaml:"forecast"`
 	// Grace is true for an error that can end without an operator, for example when Kafka has replaced a lost broker. The
 	// verdict shows it as a warning until the route's [Trouble] has lasted for [GracePeriod].
 	Grace bool `json:"-" yaml:"grace"`

@@ -1379,8 +1379,8 @@
   summary: consumer groups store metadata with their offsets, and would start on {target} without it
   remedy: >-
     Make sure that the applications work without it; they may process some records again. With `route.preserve_offsets`,
-    a promote copies the metadata. A failover under load may not. franz-go stores only its member ID by default, so add
-    `application_state:GROUP` to `route.readiness.ignore` for its groups.
+    a promote copies the metadata. A failover under load may not. If a group does not need it, add
+    `application_state:GROUP` to `route.readiness.ignore`.
   ignorable: true
 - code: group_repeats_records
   condition: group_repeats_records
@@ -1544,7 +1544,8 @@
   summary: "{source} is reachable"
   remedy: >-
     Use `causeway promote --reverse --to TARGET --route ROUTE`, which leaves no record on {source}. If only a worker
-    reaches {source}, first repair the leader's connection, or stop the leader so that another process leads.
+    reaches {source}, first repair the leader's connection, or stop the leader so that another process leads. In a drill,
+    this refusal is expected.
   cases:
     degraded: >-
       A planned move could not finish. If {source} cannot be repaired in time, run `causeway failover --to TARGET --accept
@@ -1876,9 +1877,10 @@
   condition: side_effect
   severity: warning
   summary: topics are deleted on {standby} with their committed offsets, and are copied from {active} in full
+  forecast: topics would be deleted on {standby} with their committed offsets, and would be copied from {active} in full
   remedy: >-
     If the applications have moved to {active}, run
-    `causeway failback --export-stranded FILE --accept stranded_records,topic_rebuilt --route ROUTE`. That keeps the records of
+    `causeway failback --export-stranded FILE --accept topic_rebuilt --route ROUTE`. That keeps the records of
     {active}, and saves those that only {standby} has to the file. If the applications have stayed on {standby}, run
     `causeway cutovers undo --route ROUTE` instead, which keeps the records of {standby}.
 - code: only_copy
