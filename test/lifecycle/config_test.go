@@ -77,7 +77,7 @@ func (w *world) configKeys(patterns []string) []configKey {
 
 		{"acls", "route.sync.acls.enabled", true},
 		{"sync-existing", "route.sync.configs.existing_topics", true},
-		// A franz-go member stores its ID as the metadata of its offsets, and does not need it again.
+		// A franz-go member stores its ID as the metadata of its offsets. With KIP-848, that ID counts as state.
 		{"gateway", "route.readiness.ignore", []string{"application_state"}},
 		{"processor", "route.readiness.ignore", []string{"application_state"}},
 		{"processor", "route.sync.groups.outputs." + processor, []string{".*t2"}},
