@@ -60,9 +60,8 @@ func facts(current *leader, assigned []string) (promoted []status.Expected, cond
 	return promoted, conditions
 }
 
-// laterWave returns the topics of the latest failover, if other cutovers have promoted topics too. An undo of the whole
-// route would also take back those topics, whose applications have moved.
-func laterWave(promoted map[string]*topicstate.Promotion) (topics []string) {
+// laterWave returns topicstate.WaveOf for the latest failover.
+func laterWave(promoted map[string]*topicstate.Promotion) []string {
 	var latest *topicstate.Promotion
 	for _, record := range promoted {
 		failedOver := !record.Settled() && record.Kind != topicstate.KindPromote
@@ -70,25 +69,7 @@ func laterWave(promoted map[string]*topicstate.Promotion) (topics []string) {
 			latest = record
 		}
 	}
-	if latest == nil {
-		return nil
-	}
-
-	others := false
-	for name, record := range promoted {
-		switch {
-		case record.Settled():
-		case record.Plan == latest.Plan:
-			topics = append(topics, name)
-		default:
-			others = true
-		}
-	}
-	if !others {
-		return nil
-	}
-	slices.Sort(topics)
-	return topics
+	return topicstate.WaveOf(latest, promoted)
 }
 
 // returning implements Manager.Returning.

@@ -162,7 +162,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 			warnings.AddTopic(finding.Of(status.AlreadyDone), name, "")
 		}
 		if n := record.Written(); n > 0 {
-			warnings.AddTopic(finding.Of(status.SourceWrittenAfterCutover), name, human.Plural(n, "offset"))
+			warnings.AddTopic(finding.Of(status.SourceWrittenAfterCutover).In(status.CaseLaterWave), name, human.Plural(n, "offset"))
 		}
 	}
 	if earlier != nil && (earlier.State == planstate.Running || !d.req.NarrowerThan(earlier.Topics, names)) {

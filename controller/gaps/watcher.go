@@ -163,9 +163,9 @@ func sourceWritten(record *topicstate.Promotion, known []offsets.Gap) bool {
 	return record != nil && record.Written() > 0 && HasStranded(known)
 }
 
-// topicsToUndo returns the promoted topics of the latest cutover whose source was written. An undo of only the written
-// topics would leave the other topics of a drill unmirrored. An undo of the whole route would include earlier waves.
-func topicsToUndo(promoted map[string]*topicstate.Promotion, known map[string][]offsets.Gap) (topics []string) {
+// topicsToUndo returns topicstate.WaveOf for the latest cutover whose source was written. An undo of only the written
+// topics would leave the other topics of a drill unmirrored.
+func topicsToUndo(promoted map[string]*topicstate.Promotion, known map[string][]offsets.Gap) []string {
 	var latest *topicstate.Promotion
 	for name, record := range promoted {
 		if !sourceWritten(record, known[name]) {
@@ -175,16 +175,7 @@ func topicsToUndo(promoted map[string]*topicstate.Promotion, known map[string][]
 			latest = record
 		}
 	}
-	if latest == nil {
-		return nil
-	}
-
-	for name, record := range promoted {
-		if record.Plan == latest.Plan && !record.Settled() {
-			topics = append(topics, name)
-		}
-	}
-	return topics
+	return topicstate.WaveOf(latest, promoted)
 }
 
 // own returns the gaps for which this direction is responsible. A failback hands those of a topic to the opposite one.

@@ -148,3 +148,28 @@ func Partitions(promoted map[string]*Promotion) iter.Seq2[route.Partition, *Offs
 		}
 	}
 }
+
+// WaveOf returns the topics that an undo of a promotion's cutover must name, sorted. An undo of the whole route would also take
+// back the topics of other cutovers, whose applications have moved. The result is nil if there are no such topics, or if the
+// promotion is nil.
+func WaveOf(promotion *Promotion, promoted map[string]*Promotion) (topics []string) {
+	if promotion == nil {
+		return nil
+	}
+
+	others := false
+	for name, record := range promoted {
+		switch {
+		case record.Settled():
+		case record.Plan == promotion.Plan:
+			topics = append(topics, name)
+		default:
+			others = true
+		}
+	}
+	if !others {
+		return nil
+	}
+	slices.Sort(topics)
+	return topics
+}

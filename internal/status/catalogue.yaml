@@ -252,9 +252,14 @@
   remedy: >-
     If the applications have moved, move these producers too, run `causeway gaps export FILE --route ROUTE`, and then
     `causeway gaps accept --route ROUTE`. If they have stayed, as in a drill, and the topics are not failed back, run
-    `causeway cutovers undo --topics TOPIC --route ROUTE`.
+    `causeway cutovers undo --route ROUTE`.
   state: promoted
   records: true
+  cases:
+    later_wave: >-
+      If the applications have moved, move these producers too, run `causeway gaps export FILE --route ROUTE`, and then
+      `causeway gaps accept --route ROUTE`. If they have stayed, as in a drill, and the topics are not failed back, run
+      `causeway cutovers undo --topics TOPIC --route ROUTE`.
 - code: failed_over
   condition: failed_over
   severity: warning
