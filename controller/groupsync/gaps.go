@@ -98,8 +98,8 @@ func (r *round) findGaps(source route.Partition, partition *sourcePartition) (fo
 }
 
 func reasonTargetGap(routeName string) string {
-	return "the target has records in a known gap that the group has not read, so the group starts there and repeats " +
-		"the records after them; if no group needs those records, run " + route.CommandLine(routeName, "gaps accept")
+	return "the group starts at a known gap on the target that it has not read; " +
+		"if no group needs the records in the gap, run " + route.CommandLine(routeName, "gaps accept")
 }
 
 // stopAtTargetGap lowers a translation to the first record of a gap on the target that the group has not read.

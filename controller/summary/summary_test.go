@@ -352,6 +352,12 @@ func TestRolesBecomeNames(t *testing.T) {
 	}
 }
 
+func TestShortenPrefersTheEndOfAClause(t *testing.T) {
+	require.Equal(t, "the group starts at a gap; …", shorten("the group starts at a gap; if no group needs it, accept it", 38))
+	require.Equal(t, "The group starts at a gap. …", shorten("The group starts at a gap. If no group needs it, accept it", 38))
+	require.Equal(t, "failed; the broker has rejected …", shorten("failed; the broker has rejected the request", 33))
+}
+
 func TestShortenNeverCutsACommand(t *testing.T) {
 	require.Equal(t, "first run …", shorten("first run `causeway failback --topics orders`", 30))
 	require.Equal(t, "a (x), …", shorten("a (x), b (a long detail)", 15))

@@ -147,7 +147,7 @@ func firstNames(names []string, limit int) string {
 	return human.AndMore(strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
-// shorten cuts a text after a word or a list item, but never within a command.
+// shorten cuts a text after a list item, a clause or else a word, but never within a command.
 func shorten(text string, limit int) string {
 	runes := []rune(text)
 	if len(runes) <= limit {
@@ -159,6 +159,9 @@ func shorten(text string, limit int) string {
 	}
 	if end := strings.LastIndex(text, "), "); end > 0 {
 		return text[:end] + "), …"
+	}
+	if end := max(strings.LastIndex(text, "; "), strings.LastIndex(text, ". ")); end > len(text)/2 {
+		return text[:end+1] + " …"
 	}
 	if end := strings.LastIndexByte(text, ' '); end > len(text)/2 {
 		text = text[:end]
