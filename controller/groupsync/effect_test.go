@@ -1,6 +1,7 @@
 package groupsync
 
 import (
+	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -64,7 +65,7 @@ func TestEffectOfMovingNow(t *testing.T) {
 			require.Equal(t, row.offset, r.target.offset("billing"))
 			require.Equal(t, row.want == Effect{}, g.State == Exact)
 			if name != "rejected commit" {
-				require.Equal(t, row.want.Skips != 0, status.Has(r.Observation().Conditions, status.GroupSkipsRecords))
+				require.Equal(t, row.want.Skips != 0, slices.Contains(r.codes(), status.GroupSkipsRecords))
 			}
 		})
 	}

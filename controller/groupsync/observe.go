@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -13,22 +14,34 @@ import (
 // moves during a rolling restart is back sooner.
 const tolerance = 3 * time.Second
 
-// Observation returns the conditions of the latest round. It does no I/O. The result is the zero value before the first
-// round of a term.
-func (s *Syncer) Observation() status.Observation {
-	if latest := s.status.Load(); latest != nil {
-		return latest.observation
+// Observation returns the conditions of the latest round, and what the groups would do if they moved now. It does no I/O.
+// Both results are zero values before the first round of a term, and must not be changed.
+//
+// A round that is older than a topic has taken the groups of that topic for those of other teams. The observation then has
+// the condition inventory_incomplete, the totals are nil, and the next round starts early.
+func (s *Syncer) Observation() (status.Observation, *status.GroupTotals) {
+	latest := s.status.Load()
+	if latest == nil || latest.observation.ValidUntil.IsZero() {
+		return status.Observation{}, nil
 	}
-	return status.Observation{}
-}
+	var unread []string
+	for name := range s.deps.Mirror.Copied() {
+		if _, read := latest.observedTopics[name]; !read {
+			unread = append(unread, name)
+		}
+	}
+	if len(unread) == 0 {
+		return latest.observation, latest.totals
+	}
 
-// Totals returns what the groups would do if they moved now, according to the latest round. It does no I/O. The result is
-// nil before the first round of a term, and must not be changed.
-func (s *Syncer) Totals() *status.GroupTotals {
-	if latest := s.status.Load(); latest != nil {
-		return latest.totals
-	}
-	return nil
+	backoff.Wake(s.wake)
+	slices.Sort(unread)
+	// The inventory reports its own new topics with the same code and subject. A promote and the alerts treat both alike.
+	incomplete := status.InventoryIncomplete.Of(status.ScopeResource, "topics",
+		"the groups of topic "+unread[0]+" have not been read yet").For(unread...)
+	observation := latest.observation
+	observation.Conditions = append(slices.Clip(observation.Conditions), incomplete)
+	return observation, nil
 }
 
 // totalsOf adds up the groups that a cutover would move.
@@ -53,6 +66,7 @@ func (r *round) observe(result *Status) {
 	term := r.term
 	now := time.Now()
 	validUntil := now.Add(r.cfg.Interval + r.cfg.Grace)
+	result.observedTopics = r.copied
 	if result.Error == "" || len(result.Groups) > 0 { // otherwise the source may have any groups
 		result.totals = totalsOf(result.Groups, r.cutovers.Promoted)
 	}
@@ -93,7 +107,9 @@ func (r *round) observe(result *Status) {
 		term.failingSince = time.Time{}
 	}
 	if failing && now.Sub(term.failingSince) < tolerance {
-		result.observation = r.Observation()
+		previous := r.status.Load()
+		result.observation = previous.observation
+		result.observedTopics = previous.observedTopics
 		result.Tolerated = true
 		return
 	}

@@ -15,7 +15,7 @@ import (
 
 // codes returns the codes that the route's status would show now.
 func (r *rig) codes() (codes []status.Code) {
-	o := r.Observation()
+	o, _ := r.Observation()
 	for _, c := range o.Current(time.Now(), status.InventoryUnknown) {
 		codes = append(codes, c.Code)
 	}
@@ -56,6 +56,29 @@ func TestObservationListsWhatAFailoverWouldNotCover(t *testing.T) {
 			require.Equal(t, row.want, r.codes())
 		})
 	}
+}
+
+func TestRoundIsNoEvidenceForALaterTopic(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.round()
+
+	r.more["payments"] = Topic{Target: "payments", Partitions: 1}
+	observed, totals := r.Observation()
+	require.Equal(t, []status.Code{status.InventoryIncomplete}, r.codes())
+	require.Equal(t, []string{"payments"}, observed.Conditions[0].SourceTopics())
+	require.Nil(t, totals)
+	require.Len(t, r.wake, 1, "the next round starts early")
+
+	r.target.groupErrs["billing"] = kerr.NotCoordinator
+	r.round()
+	require.Equal(t, []status.Code{status.InventoryIncomplete}, r.codes(), "a tolerated failure keeps the old observation")
+
+	clear(r.target.groupErrs)
+	r.round()
+	_, totals = r.Observation()
+	require.Empty(t, r.codes())
+	require.NotNil(t, totals)
 }
 
 func TestOnlyALastingFailureChangesTheObservation(t *testing.T) {

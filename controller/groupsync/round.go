@@ -153,6 +153,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	target := r.deps.Target
 	r.readCutovers(ctx)
 	if r.cutovers.Ended && r.req.Force == "" && len(r.req.Topics) == 0 {
+		r.copied = r.deps.Mirror.Copied() // otherwise the status would wait for a round that reads these topics
 		return
 	}
 

@@ -234,9 +234,10 @@ type Status struct {
 	// that they have read.
 	Staying map[string][]string
 
-	observation status.Observation
-	totals      *status.GroupTotals
-	unsettled   bool // the round had a problem that usually ends within seconds
+	observation    status.Observation
+	observedTopics map[string]Topic // the result of Mirror.Copied in the round that has made observation
+	totals         *status.GroupTotals
+	unsettled      bool // the round had a problem that usually ends within seconds
 }
 
 // Group returns the status of one group.

@@ -296,8 +296,7 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 	facts.Groups = status.Observed(now) // without group sync, the inventory reports the groups
 	facts.GroupTotals = &status.GroupTotals{}
 	if c.deps.Groups != nil && c.deps.Groups.Enabled() {
-		facts.Groups = c.deps.Groups.Observation()
-		facts.GroupTotals = c.deps.Groups.Totals()
+		facts.Groups, facts.GroupTotals = c.deps.Groups.Observation()
 	}
 
 	listing := term.Selection.Listing()
