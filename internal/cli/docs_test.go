@@ -137,45 +137,61 @@ func TestDocumentedConfigurationsAreValid(t *testing.T) {
 	require.GreaterOrEqual(t, checked, 3)
 }
 
-// Every relative link in a Markdown file must point to an existing file and heading.
+// Every relative link in a Markdown file must point to an existing file and heading. So must every page that the product
+// names, for example in an error, a help text or an alert.
 func TestDocumentLinksResolve(t *testing.T) {
 	testkit.SkipUnderRace(t)
 	t.Parallel()
 	root := filepath.Join("..", "..")
-	followed := 0
+	markdownLink := regexp.MustCompile(`\]\(([^):]+)\)`)
+	namedPage := regexp.MustCompile(`(docs/[\w/-]+\.md(?:#[\w-]+)?)`)
+	followed := map[string]int{} // by the extension of the file that has the link
 	require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
 		if entry.IsDir() {
-			if name := entry.Name(); path != root && (strings.HasPrefix(name, ".") || name == "bin" || name == "testdata" || name == "node_modules") {
+			name := entry.Name()
+			hidden := strings.HasPrefix(name, ".") && name != ".github"
+			if path != root && (hidden || name == "bin" || name == "testdata" || name == "node_modules") {
 				return filepath.SkipDir
 			}
 			return nil
 		}
-		if filepath.Ext(path) != ".md" {
+
+		links := namedPage
+		base := root
+		extension := filepath.Ext(path)
+		switch {
+		case extension == ".md":
+			links = markdownLink
+			base = filepath.Dir(path)
+		case !slices.Contains([]string{".go", ".yaml", ".yml", ".tpl"}, extension), strings.HasSuffix(path, "_test.go"):
 			return nil
 		}
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
-		for _, link := range regexp.MustCompile(`\]\(([^):]+)\)`).FindAllStringSubmatch(string(text), -1) {
-			followed++
+
+		for _, link := range links.FindAllStringSubmatch(string(text), -1) {
+			followed[extension]++
 			file, heading, _ := strings.Cut(link[1], "#")
 			to := path
 			if file != "" {
-				to = filepath.Join(filepath.Dir(path), filepath.FromSlash(file))
+				to = filepath.Join(base, filepath.FromSlash(file))
 			}
-			_, err = os.Stat(to) // a link may also lead to a directory
-			require.NoError(t, err, "%s links to %s", path, link[1])
-			if heading != "" {
-				require.Contains(t, headings(t, to), heading, "%s links to %s", path, link[1])
+			if _, err = os.Stat(to); err != nil { // a link may also lead to a directory
+				t.Errorf("%s links to %s: %v", path, link[1], err)
+			} else if heading != "" && !slices.Contains(headings(t, to), heading) {
+				t.Errorf("%s links to %s: the page has no such heading", path, link[1])
 			}
 		}
 		return nil
 	}))
-	require.Greater(t, followed, 20)
+	for _, extension := range []string{".md", ".go", ".yaml"} {
+		require.Greater(t, followed[extension], 20, extension)
+	}
 }
 
 // headings returns the anchors of a document's headings.
