@@ -45,6 +45,10 @@ func newStateRemove(stdout, stderr io.Writer) *cobra.Command {
 
 func (c *stateRemoveCommand) run(ctx context.Context) error {
 	file, err := c.flags.loadAny()
+	if err != nil && c.flags.config == "" {
+		err = errors.Join(err, errors.New("pass the file (--config) or all flags with which the mirror has run; "+
+			"its clusters and topics distinguish its state from that of another mirror"))
+	}
 	if err = errors.Join(err, config.Positive("--timeout", yamlconf.Duration(c.timeout))); err != nil {
 		return err
 	}
