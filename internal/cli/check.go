@@ -92,12 +92,18 @@ func (c *checkCommand) run(ctx context.Context) error {
 // route that only has the name of one of the checked routes.
 func (c *checkCommand) runningRoutes(ctx context.Context, checked []*config.Route) map[string]*check.Running {
 	var list api.RouteList
+	patterns := map[string]includeExclude{} // by the name of the route
 	// The mirror need not be running. The report then says what was not compared.
 	_ = c.routes.queryMirror(ctx, c.flags.config, func(ctx context.Context, mirror *client.Client) (err error) {
 		list, err = selectedRoutes(ctx, mirror)
 		for _, f := range checked {
 			named := func(info api.RouteInfo) bool { return info.Name == routeName(f) }
-			if slices.ContainsFunc(list.Routes, named) && !runsRoute(ctx, mirror, f) {
+			if !slices.ContainsFunc(list.Routes, named) {
+				continue
+			}
+			loaded, same := loadedPatterns(ctx, mirror, f)
+			patterns[routeName(f)] = loaded
+			if !same {
 				fmt.Fprintf(c.stderr, "ignoring route %s of the running mirror, because it is not known to have the same "+
 					"deployment name and clusters\n", routeName(f))
 				list.Routes = slices.DeleteFunc(list.Routes, named)
@@ -113,7 +119,8 @@ func (c *checkCommand) runningRoutes(ctx context.Context, checked []*config.Rout
 		if verdict.Partial {
 			continue
 		}
-		running := cmp.Or(all[info.Name], &check.Running{})
+		loaded := patterns[info.Name]
+		running := cmp.Or(all[info.Name], &check.Running{Include: loaded.Include, Exclude: loaded.Exclude})
 		running.Conditions = append(running.Conditions, verdict.Conditions...)
 		promoted := verdict.Promoted || verdict.Partitions[status.StatePromoted] > 0
 		running.Moved = running.Moved || promoted || info.Direction == route.Reverse
@@ -122,21 +129,27 @@ func (c *checkCommand) runningRoutes(ctx context.Context, checked []*config.Rout
 	return all
 }
 
-// runsRoute reports whether a mirror's route of the same name belongs to the same deployment, and has the same clusters. Any
-// mirror may listen at the API address, and most routes have the default name.
-func runsRoute(ctx context.Context, mirror *client.Client, f *config.Route) bool {
+// includeExclude is the part of route.topics that selects topics.
+type includeExclude struct{ Include, Exclude []string }
+
+// loadedPatterns returns the patterns of a mirror's route of the same name. same is true if that route belongs to the same
+// deployment, and has the same clusters. Any mirror may listen at the API address, and most routes have the default name.
+func loadedPatterns(ctx context.Context, mirror *client.Client, f *config.Route) (_ includeExclude, same bool) {
 	var response api.ConfigResponse
 	if err := mirror.ForDirection(f.RouteName().ID()).Get(ctx, "/api/v1/config", nil, &response); err != nil {
-		return false
+		return includeExclude{}, false
 	}
 	type servers struct{ Bootstrap []string }
 	var running struct { // only these keys, because the mirror may have another version
-		Route        struct{ Source, Target servers }
+		Route struct {
+			Source, Target servers
+			Topics         includeExclude
+		}
 		Coordination struct{ Name, Cluster string }
 		Offsets      struct{ Dir string }
 	}
 	if err := yaml.Unmarshal([]byte(response.YAML), &running); err != nil {
-		return false
+		return includeExclude{}, false
 	}
 
 	shares := func(theirs servers, own []string) bool {
@@ -146,7 +159,7 @@ func runsRoute(ctx context.Context, mirror *client.Client, f *config.Route) bool
 	sameName := running.Coordination.Name == f.Coordination.Name && running.Coordination.Cluster == f.Coordination.Cluster
 	// A state directory takes the place of the name. The paths differ if one of them is relative.
 	sameDir := f.Offsets.Dir == "" || filepath.Base(running.Offsets.Dir) == filepath.Base(f.Offsets.Dir)
-	return sameClusters && sameName && sameDir
+	return running.Route.Topics, sameClusters && sameName && sameDir
 }
 
 // maxConcurrentChecks limits the number of routes that are checked at the same time.

@@ -31,6 +31,8 @@ type Running struct {
 	// Moved is true if a cutover has moved topics away from the configured source. A comparison in the configured
 	// direction would then mislead.
 	Moved bool
+	// Include and Exclude are the topic patterns that the mirror has loaded. The checked file may have others.
+	Include, Exclude []string
 }
 
 // compareClusters runs the rules that need no stored state, for the topics that will have a standby.
@@ -125,9 +127,14 @@ func (p *checker) reportReadiness() {
 	for _, limit := range limits {
 		if limit.Code == status.IdleGroupNotSelected {
 			p.add(result{OK, readinessKey, "not affected", limit.String(), ""})
-		} else if limit.Failover != "" && !p.reportedForSchemas(limit.Code) {
+		} else if limit.Failover != "" && !p.reportedForSchemas(limit.Code) && !p.reportedAsInUse(&limit) {
 			at := result{Warning, readinessKey, string(limit.Failover), limit.String(), strings.TrimSuffix(limit.Remedy, ".")}
-			p.addWithCode(limit.Code, at, slices.Compact(slices.Clone(limit.SourceTopics()))...)
+			p.addWithCode(limit.Code, at, limit.SourceTopics()...)
+
+			// Both directions, or several partitions, can name the same topic.
+			added := p.byResult[at]
+			slices.Sort(added.Topics)
+			added.Topics = slices.Compact(added.Topics)
 		}
 	}
 

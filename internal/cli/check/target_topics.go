@@ -27,13 +27,11 @@ import (
 // withoutForeign reports the topics whose target topic has, or may have, another owner, and returns the other pairs. The
 // route does not start such a topic, so the further checks do not apply to it.
 func (p *checker) withoutForeign(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) []*topicPair {
-	if p.running != nil && p.running.Moved { // only its state explains the records of applications; it reports these topics
-		return pairs
-	}
 	names := make([]string, len(pairs))
 	for i, pair := range pairs {
 		names[i] = pair.Source
 	}
+	names = p.withoutExplainedByMirror(names)
 	blocked := controlplane.ForeignFinder(p.file, p.handler, source.Set, target.Set).Find(ctx, names)
 	var foreign, unknown []string
 	for _, name := range names {
@@ -64,6 +62,31 @@ func (p *checker) withoutForeign(ctx context.Context, source, target *clusterInf
 		delete(p.selectedTopics, name)
 	}
 	return slices.DeleteFunc(pairs, func(pair *topicPair) bool { return blocked[pair.Source] != nil })
+}
+
+// withoutExplainedByMirror removes the source topics that the running mirror selects and does not report. After a move,
+// applications write to the target, and only the mirror's state can distinguish their records from those of another team.
+func (p *checker) withoutExplainedByMirror(topics []string) []string {
+	if p.running == nil || !p.running.Moved {
+		return topics
+	}
+	loaded := *p.file
+	loaded.Topics.Include = p.running.Include
+	loaded.Topics.Exclude = p.running.Exclude
+	filter, _ := loaded.Filter() // the mirror has validated its patterns
+	reported, _ := status.Find(p.running.Conditions, status.TopicOnBothClusters)
+
+	return slices.DeleteFunc(topics, func(name string) bool {
+		return filter.SkipReason(name, false) == "" && !slices.Contains(reported.Subjects, name)
+	})
+}
+
+// reportedAsInUse reports whether addForeign has already reported the topics of a condition of the running mirror.
+func (p *checker) reportedAsInUse(limit *status.Condition) bool {
+	return limit.Code == status.TopicOnBothClusters && slices.ContainsFunc(p.Findings, func(f *Finding) bool {
+		omitted := func(name string) bool { return !slices.Contains(f.Topics, name) }
+		return f.Code == limit.Code && len(f.Topics) >= limit.Count && !slices.ContainsFunc(limit.Subjects, omitted)
+	})
 }
 
 // addForeign reports the source topics whose target topics have another owner, with the ways forward.
