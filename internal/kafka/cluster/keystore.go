@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto"
+	"crypto/sha1" //nolint:gosec // see withDigestOfEmptyPassword
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
@@ -154,20 +155,28 @@ func (o *loadedStore) pkcs12Error(err error, hint string) *ConfigError {
 // loadJKS reads a JKS store. Without a password its integrity is not checked, as in Java.
 func (o *loadedStore) loadJKS() (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
-	err := store.Load(bytes.NewReader(o.data), []byte(o.password))
+	data := o.data
+	if o.password == "" {
+		data = withDigestOfEmptyPassword(data)
+	}
+	err := store.Load(bytes.NewReader(data), []byte(o.password))
 	if err == nil {
 		return store, nil
 	}
-	// The JKS library has no typed error for a digest mismatch, so the message is matched. The library checks the
-	// digest after it has loaded all entries, so the store is usable despite this error.
+	// The JKS library has no typed error for a digest mismatch, so the message is matched.
 	if strings.Contains(err.Error(), "invalid digest") {
-		if o.password == "" {
-			return store, nil
-		}
 		return store, o.configError("password",
 			"is the wrong password for the keystore or truststore, or the file is damaged", "", nil)
 	}
 	return store, o.configError("location", "cannot be read as JKS", "", err)
+}
+
+// withDigestOfEmptyPassword replaces the last bytes of a JKS store, because the library always checks them. They are the SHA-1
+// digest of the password, a fixed phrase and the preceding bytes.
+func withDigestOfEmptyPassword(data []byte) []byte {
+	content := data[:max(0, len(data)-sha1.Size)]
+	digest := sha1.Sum(slices.Concat([]byte("Mighty Aphrodite"), content)) //nolint:gosec // the format prescribes SHA-1
+	return slices.Concat(content, digest[:])
 }
 
 // trustJKS returns the trusted certificates of a JKS store.
