@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,6 +30,8 @@ type advice struct {
 	incomplete     bool // the target may lack the last records of a partition
 	rebuilt        bool // the plan rebuilds topics
 	wholeRoute     bool // the plan has the last topics of the forward direction
+	// undo is the command that ends a drill. It is empty unless the plan may be one.
+	undo string
 }
 
 // adviceFor returns Plan.Next.
@@ -65,7 +68,21 @@ func adviceFor(data *planData, both directions, view *gateways.View) string {
 		slices.Sort(copies)
 		next.scope.Patterns = copies
 	}
+	next.undo = undoOfDrill(data, next.scope)
 	return strings.TrimSpace(used.Next(next) + " " + data.CompanionAdvice)
+}
+
+// undoOfDrill returns advice.undo. A drill is a failover from a source that responds. An undo cannot move the clients of
+// gateways back.
+func undoOfDrill(data *planData, scope cmdline.Scope) string {
+	sourceResponded := slices.ContainsFunc(data.Partitions, func(p Partition) bool { return p.Missing >= 0 })
+	if !data.Accept.Covers(status.SourceReachable) || !sourceResponded || data.movesClients() {
+		return ""
+	}
+	if len(data.Skipped) > 0 { // the command must not undo an earlier wave
+		scope.Topics = slices.Sorted(maps.Keys(data.Topics))
+	}
+	return scope.Line("cutovers undo")
 }
 
 // earlyAdviceFor returns Plan.StartClients. The steps after the release start the opposite direction, which takes longer than
@@ -108,10 +125,14 @@ func (a *advice) afterPromotion() string {
 
 // afterFailover cannot name the split transactions, because the copies on the target are not transactional.
 func (a *advice) afterFailover() string {
-	if !a.incomplete {
-		return a.afterPromotion()
+	next := a.afterPromotion()
+	if a.incomplete {
+		next += " If producers use transactions, " + a.target + " can have only a part of a transaction."
 	}
-	return a.afterPromotion() + " If producers use transactions, " + a.target + " can have only a part of a transaction."
+	if a.undo != "" {
+		next += " If this is a drill, end it with `" + a.undo + "`."
+	}
+	return next
 }
 
 func (a *advice) afterReverse() string {

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
@@ -109,6 +110,51 @@ func (c adminCluster) members(ctx context.Context) (members map[string][]groups.
 	return members, nil
 }
 
+// groupsAbsentFrom returns the consumer groups that have committed offsets in some topics, and that another cluster lacks,
+// sorted and by topic. With an error, the result is incomplete.
+func (c adminCluster) groupsAbsentFrom(ctx context.Context, other adminCluster, topics []string) (map[string][]string, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	own, ownErr := c.Groups.List(ctx)
+	onOther, otherErr := other.Groups.List(ctx)
+	err := cmp.Or(ownErr, own.Err, otherErr, onOther.Err)
+	if err != nil {
+		return nil, err
+	}
+
+	var names []string
+	for name, listed := range own.Groups {
+		if _, onBoth := onOther.Groups[name]; !onBoth && listed.Consumes() && !selection.OwnGroup(name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	fetched := c.Groups.Fetch(ctx, names)
+	found := map[string][]string{}
+	for _, name := range names {
+		err = cmp.Or(err, fetched[name].Err)
+		for p, committed := range fetched[name].Offsets {
+			reads := slices.Contains(topics, p.Topic) && !lag.IsTag(committed.Metadata) // a progress group is no consumer
+			if reads && !slices.Contains(found[p.Topic], name) {
+				found[p.Topic] = append(found[p.Topic], name)
+			}
+		}
+	}
+	return found, err
+}
+
+// unknownGroups warns that a list of groups may be incomplete. The inventory reports a missing ACL.
+func unknownGroups(reason finding.Reason, err error) (found finding.Set) {
+	if err != nil && !errclass.DeniedOrUnsupported(err) {
+		reason.Remedy = reason.Case
+		found.Add(reason.In(status.CaseUnreadable), "it is unknown which groups are affected: "+err.Error())
+	}
+	return found
+}
+
 // omitDelayed leaves out the topics that the findings so far delay.
 func (r *rebuilder) omitDelayed() { r.Rebuild = r.Without(r.try.delayed()) }
 
@@ -137,7 +183,9 @@ func (r *rebuilder) preview(ctx context.Context) {
 	settings, failed := active.settings(ctx, r.ActiveNames(r.ToDelete()))
 
 	expiredBefore := map[string]int64{}
+	deleted := map[string]string{}
 	for _, name := range r.ToDelete() {
+		deleted[name] = r.Topics[name].OnStandby
 		if !r.syncsConfigs && definitions[name].ChangesTimestamps() {
 			try.notes.AddTopic(finding.Of(status.TimestampsNotKept), name, "")
 		}
@@ -152,52 +200,22 @@ func (r *rebuilder) preview(ctx context.Context) {
 		expiredBefore[name] = check.ExpiredBefore(own, settings[onActive].Effective, time.Now())
 	}
 	r.listUniqueRecords(ctx, expiredBefore)
-	r.listLostOffsets(ctx)
+	try.note(r.lostOffsets(ctx, r.OnTarget, deleted))
 }
 
-// listLostOffsets names the groups that only the standby has, and whose offsets go with the deleted topics. The plan says in
-// any case that offsets are deleted, so a failed request is only a warning.
-func (r *rebuilder) listLostOffsets(ctx context.Context) {
-	deleted := r.StandbyNames(r.ToDelete())
-	if len(deleted) == 0 {
-		return
-	}
-	standby, active := r.rebuildClusters(r.OnTarget)
-	ctx, cancel := context.WithTimeout(ctx, standby.timeout)
-	defer cancel()
-	onStandby, standbyErr := standby.Groups.List(ctx)
-	onActive, activeErr := active.Groups.List(ctx)
-	if err := cmp.Or(standbyErr, onStandby.Err, activeErr, onActive.Err); err != nil {
-		r.noteUnknownOffsets(err)
-		return
-	}
-
-	var names []string
-	for name, listed := range onStandby.Groups {
-		if _, onBoth := onActive.Groups[name]; !onBoth && listed.Consumes() && !selection.OwnGroup(name) {
-			names = append(names, name)
+// lostOffsets names the groups that only the standby has, and whose offsets go with the deleted topics. Those offsets have
+// no other copy, so the operator must accept the loss even in a requested rebuild. deleted maps the names in the plan to
+// those on the standby. The plan says in any case that offsets are deleted, so a failed request is only a warning.
+func (t *rebuildTools) lostOffsets(ctx context.Context, onTarget bool, deleted map[string]string) (found finding.Set) {
+	standby, active := t.rebuildClusters(onTarget)
+	byTopic, err := standby.groupsAbsentFrom(ctx, active, slices.Collect(maps.Values(deleted)))
+	reason := finding.Of(status.TopicRebuilt).In(status.CaseOffsetsLost)
+	for _, name := range slices.Sorted(maps.Keys(deleted)) {
+		if names := byTopic[deleted[name]]; len(names) > 0 {
+			found.AddTopic(reason, name, "groups that run only on {standby} lose their offsets: "+human.FirstNames(names))
 		}
 	}
-	slices.Sort(names)
-	fetched := standby.Groups.Fetch(ctx, names)
-	var failure error
-	for _, name := range names {
-		failure = cmp.Or(failure, fetched[name].Err)
-		for p, committed := range fetched[name].Offsets {
-			if slices.Contains(deleted, p.Topic) && !lag.IsTag(committed.Metadata) { // a progress group is no consumer
-				r.try.notes.AddGroup(finding.Of(status.GroupOffsetsDeleted), name, "")
-				break
-			}
-		}
-	}
-	r.noteUnknownOffsets(failure)
-}
-
-// noteUnknownOffsets warns that listLostOffsets may have missed groups. The inventory reports a missing ACL.
-func (r *rebuilder) noteUnknownOffsets(err error) {
-	if err != nil && !errclass.DeniedOrUnsupported(err) {
-		r.try.notes.Add(finding.Of(status.GroupOffsetsDeleted), "it is unknown which groups: "+err.Error())
-	}
+	return append(found, unknownGroups(reason, err)...)
 }
 
 // listUniqueRecords adds the records that only the standby has to a new plan.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
@@ -51,6 +52,7 @@ type retirer struct {
 	gaps        *gaps.Table
 	finder      *gaps.Finder
 	pair        *directionPair
+	tools       rebuildTools
 }
 
 // previewRetire lists what the source has or may have, and sets the report.
@@ -70,6 +72,7 @@ func (r *retirer) previewRetire(ctx context.Context, try *attempt) error {
 	try.data.setPartitions(measured.Promoted, measured.WithGaps(known))
 	try.add(check.GapsLeftBehind(measured.WithGaps(known)))
 	try.add(check.UnknownTails(measured.Promoted, false))
+	try.note(r.remainingReaders(ctx, try))
 
 	try.data.WholeRoute = both.retiresLast(try.Plan.Active)
 
@@ -81,6 +84,33 @@ func (r *retirer) previewRetire(ctx context.Context, try *attempt) error {
 		return r.checkWithoutOpposite(try, both.oppositeExists)
 	}
 	return nil
+}
+
+// remainingReaders lists the groups that still read the topics on the source. They get no error when the records stop
+// arriving. A group without members counts if only the source has it and the topic is mirrored back, because it may be a
+// periodic job.
+func (r *retirer) remainingReaders(ctx context.Context, try *attempt) (found finding.Set) {
+	if try.observed.Source.Err != nil {
+		return nil
+	}
+	source, target := r.tools.rebuildClusters(false)
+	members, membersErr := source.members(ctx)
+	found = check.Readers(status.GroupKeepsRunning, try.Names(), members)
+
+	mirroredBack := slices.DeleteFunc(try.Names(), func(name string) bool {
+		record := try.observed.Promotions.Promoted[name]
+		return record == nil || !record.FailedBack()
+	})
+	onlyOnSource, offsetsErr := source.groupsAbsentFrom(ctx, target, mirroredBack)
+	reason := finding.Of(status.GroupKeepsRunning)
+	for _, name := range mirroredBack {
+		for _, group := range onlyOnSource[name] {
+			if len(members[group]) == 0 {
+				found.AddGroup(reason, group, "committed offsets, but no member now")
+			}
+		}
+	}
+	return append(found, unknownGroups(reason, cmp.Or(membersErr, offsetsErr))...)
 }
 
 // checkWithoutOpposite decides whether topics that were failed back may be retired without the opposite direction. Only

@@ -263,6 +263,7 @@ func newSteps(cfg Config, deps *Deps, l *leader) *steps {
 		own:         l.own,
 		observer:    l.observer,
 		finder:      l.finder,
+		tools:       s.tools,
 		copyChecker: s.copyChecker,
 	}
 	s.resumer = resumer{
@@ -283,6 +284,7 @@ func newSteps(cfg Config, deps *Deps, l *leader) *steps {
 		gaps:        l.gaps,
 		finder:      l.finder,
 		pair:        l.pair,
+		tools:       s.tools,
 	}
 	return s
 }

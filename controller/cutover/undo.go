@@ -113,6 +113,7 @@ type undoChecker struct {
 	observer  *observe.Observer
 	finder    *gaps.Finder
 
+	tools       rebuildTools
 	copyChecker copyChecker
 }
 
@@ -139,8 +140,9 @@ func (c *undoChecker) checkResumable(ctx context.Context, try *attempt) error {
 	if err != nil {
 		return err
 	}
-	if try.data.MayRebuild() && !try.started() {
-		try.data.setDecisions(check.DecideUndo(try.measured, written, try.data.Context()))
+	var lostOffsets finding.Set
+	if !try.started() {
+		lostOffsets = c.decideTopics(ctx, try, written)
 	}
 	try.measured = try.measured.Without(try.data.RebuiltTopics())
 	try.add(check.Unwritten(try.measured, written))
@@ -150,6 +152,7 @@ func (c *undoChecker) checkResumable(ctx context.Context, try *attempt) error {
 		try.found.Add(finding.Of(status.RoutesUnknown), others.Unknown.Error())
 	}
 	try.add(check.Resumable(try.measured, others.Writers))
+	try.add(lostOffsets) // after the blockers that offer the rebuild
 	for _, name := range try.measured.Names() {
 		// The next step would retry such an error without a limit.
 		if err := c.selection.Permit(name, try.measured.Topics[name].Target); err != nil {
@@ -157,6 +160,25 @@ func (c *undoChecker) checkResumable(ctx context.Context, try *attempt) error {
 		}
 	}
 	return nil
+}
+
+// decideTopics decides which topics the plan rebuilds. If it may rebuild none, its refusal offers the rebuild. The result
+// then has the groups that would lose their offsets, because the offered command deletes them without a further question.
+func (c *undoChecker) decideTopics(ctx context.Context, try *attempt, written map[route.Partition]route.Offset) finding.Set {
+	decisions := check.DecideUndo(try.measured, written, try.data.Context())
+	if try.data.MayRebuild() {
+		try.data.setDecisions(decisions)
+		return nil // previewDiscard names the groups
+	}
+
+	offered := map[string]string{}
+	for _, decision := range decisions {
+		target := try.measured.Topics[decision.Topic].Target
+		if decision.Action == check.Rebuilt && !try.measured.Target.Empty(target) {
+			offered[decision.Topic] = target
+		}
+	}
+	return c.tools.lostOffsets(ctx, true, offered)
 }
 
 // firstWrites returns the offset of the first record that an application has written since the cutover, by target partition.

@@ -178,6 +178,7 @@ causeway topics rebuild:
     The command first reads the topics on both clusters. Records that exist only on the standby block it until you export
     or accept them. The topics keep their partitions, replication factor and configs. They are copied from their log start
     offsets, whatever `route.start` says. The route is not ready for a failover until the copy has caught up.
+    If consumer groups that only the standby has would lose their offsets, the command needs `--accept topic_rebuilt`.
     An argument with `*` is a regular expression.
   examples: |
     causeway topics rebuild orders --dry-run

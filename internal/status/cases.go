@@ -51,6 +51,7 @@ const (
 	CaseTopicDelayed   Case = "topic_delayed"    // another fact delays the topic, which is checked again afterwards
 	CasePartlyDelayed  Case = "partly_delayed"   // another topic of the application is delayed
 	CaseStalled        Case = "stalled"          // the transaction has made no progress while the dry run watched it
+	CaseOffsetsLost    Case = "offsets_lost"     // a rebuild deletes committed offsets that have no other copy
 	CaseUnreadable     Case = "unreadable"       // a request has failed, so it is unknown whether the reason applies
 	CaseDenied         Case = "denied"           // the cluster denies or lacks a request, so waiting is useless
 )

@@ -285,6 +285,10 @@
   in:
     cutover:
       summary: "{source} has records that {target} lacks"
+    failover:
+      remedy: >-
+        If the applications move to {target}, save the records with `causeway gaps export FILE --route ROUTE`, and then run
+        `causeway gaps accept --route ROUTE`. In a drill, do neither.
     failback:
       remedy: >-
         Save them with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`. If the
@@ -1721,13 +1725,6 @@
   remedy: >-
     Stop the members on {standby}. A member that has crashed expires after its session timeout. Another route would see
     a recreated source topic, so its copy needs a rebuild afterwards too.
-- code: group_offsets_deleted
-  condition: side_effect
-  severity: warning
-  summary: consumer groups that run only on {standby} lose their committed offsets in the rebuilt topics
-  remedy: >-
-    Before you start them again, reset their offsets to a time with `kafka-consumer-groups.sh --reset-offsets --to-datetime`.
-    They otherwise start at their `auto.offset.reset`.
 - code: already_done
   condition: side_effect
   severity: warning
@@ -1752,6 +1749,11 @@
   remedy: >-
     Stop these members before you start the application on {target}, or each record is processed twice. If a group is meant
     to stay, add it to `route.sync.groups.exclude`.
+  in:
+    retire:
+      summary: consumer groups still read these topics on {source}, where no more records arrive after the retirement
+      remedy: >-
+        The consumers get no error. If they are still needed, move them to {target}, and set their offsets there.
 - code: gateway_bypassed
   condition: clients_active
   severity: warning
@@ -1888,6 +1890,11 @@
     `causeway failback --export-stranded FILE --accept topic_rebuilt --route ROUTE`. That keeps the records of
     {active}, and saves those that only {standby} has to the file. If the applications have stayed on {standby}, run
     `causeway cutovers undo --route ROUTE` instead, which keeps the records of {standby}.
+  cases:
+    offsets_lost: >-
+      Note the time up to which the groups have read. When the copy is complete, and before you start them again, reset their
+      offsets to that time with `kafka-consumer-groups.sh --reset-offsets --to-datetime`. They otherwise start at their
+      `auto.offset.reset`.
 - code: only_copy
   condition: stranded_records
   severity: error

@@ -94,7 +94,6 @@ const (
 const (
 	SourceReplaced        Code = "source_replaced"
 	OtherRouteNotMoved    Code = "other_route_not_moved"
-	GroupOffsetsDeleted   Code = "group_offsets_deleted"
 	SpillNotWritten       Code = "spill_not_written"
 	FillersReadable       Code = "fillers_readable"
 	FillersBetweenRecords Code = "fillers_between_records"

@@ -135,8 +135,12 @@ func Replaceable(rebuild *Rebuild, createsTopics bool) (found finding.Set) {
 }
 
 // NoConsumers checks that no group has members on the standby that read a topic to delete. members is by group.
-func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member) (found finding.Set) {
-	topics := rebuild.StandbyNames(rebuild.ToDelete())
+func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member) finding.Set {
+	return Readers(status.StandbyInUse, rebuild.StandbyNames(rebuild.ToDelete()), members)
+}
+
+// Readers returns a fact for each group that has a member which reads one of the topics. members is by group.
+func Readers(code status.Code, topics []string, members map[string][]groups.Member) (found finding.Set) {
 	for _, group := range slices.Sorted(maps.Keys(members)) {
 		read := slices.IndexFunc(topics, func(topic string) bool {
 			return slices.ContainsFunc(members[group], func(m groups.Member) bool {
@@ -144,7 +148,7 @@ func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member) (found fi
 			})
 		})
 		if read >= 0 {
-			found.AddGroup(finding.Of(status.StandbyInUse), group, "topic "+topics[read])
+			found.AddGroup(finding.Of(code), group, "topic "+topics[read])
 		}
 	}
 	return found
