@@ -205,6 +205,6 @@ func (a *advice) afterRetire() string {
 		return "The clients stay on " + a.target + ", and the route no longer needs " + a.source + ". When no other route or " +
 			"gateway needs the mirror, stop it, and run `causeway state remove` with its configuration."
 	}
-	return "Nothing more is needed. The clients stay on " + a.target + ", and the topics no longer need " + a.source + ". " +
+	return "The clients stay on " + a.target + ", and the topics no longer need " + a.source + ". " +
 		"If a replaced cluster loses the state, the route mirrors them again unless they are in route.topics.exclude."
 }

@@ -280,7 +280,8 @@
   severity: warning
   summary: "{source} has records that are never mirrored"
   remedy: >-
-    Save them with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`.
+    Save them with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`. In a
+    drill, do neither.
   records: true
   in:
     cutover:
