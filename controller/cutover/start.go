@@ -145,25 +145,10 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	}
 
 	names := slices.Sorted(maps.Keys(d.chosen.finished))
-	warnings := slices.Concat(d.req.omissions(d.chosen), d.chosen.copyOnlyFacts(d.chosen.copyOnly, ""))
-	if err := d.chosen.discoveryErr; err != nil && d.req.Kind == Promote {
-		warnings.Add(finding.Of(status.TopicsOmitted), "{source} may have new topics: "+err.Error())
-	}
+	warnings := d.warningsOfRepetition(names)
 	texts := d.data.Context()
-	if d.req.DryRun {
-		for _, id := range d.replaced { // an undo is moving the topics away
-			warnings.Add(finding.Of(status.CutoverInProgress).In(status.CaseReplaced), id+", which this request would cancel")
-		}
-	}
 	for _, name := range names {
-		record := d.chosen.finished[name]
-		d.data.Topics[name] = observe.TopicOf(record)
-		if d.req.Reverse && !d.chosen.both.own.plans.Busy(name) { // the text says that the topic is not mirrored back
-			warnings.AddTopic(finding.Of(status.AlreadyDone), name, "")
-		}
-		if n := record.Written(); n > 0 {
-			warnings.AddTopic(finding.Of(status.SourceWrittenAfterCutover).In(status.CaseLaterWave), name, human.Plural(n, "offset"))
-		}
+		d.data.Topics[name] = observe.TopicOf(d.chosen.finished[name])
 	}
 	if earlier != nil && (earlier.State == planstate.Running || !d.req.NarrowerThan(earlier.Topics, names)) {
 		report, err = d.leader.join(ctx, earlier.ID, d.req)
@@ -187,6 +172,28 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	report.Warnings = append(report.Warnings, warnings.List(texts, finding.Warns, finding.Warns)...)
 	report.Unchanged = report.State == planstate.Done && !changes
 	return report, err
+}
+
+// warningsOfRepetition returns the warnings of a request whose cutover is done for the named topics.
+func (d *draft) warningsOfRepetition(names []string) finding.Set {
+	warnings := slices.Concat(d.req.omissions(d.chosen), d.chosen.copyOnlyFacts(d.chosen.copyOnly, ""))
+	if err := d.chosen.discoveryErr; err != nil && d.req.Kind == Promote {
+		warnings.Add(finding.Of(status.TopicsOmitted), "{source} may have new topics: "+err.Error())
+	}
+	if d.req.DryRun {
+		for _, id := range d.replaced { // an undo is moving the topics away
+			warnings.Add(finding.Of(status.CutoverInProgress).In(status.CaseReplaced), id+", which this request would cancel")
+		}
+	}
+	for _, name := range names {
+		if d.req.Reverse && !d.chosen.both.own.plans.Busy(name) { // the text says that the topic is not mirrored back
+			warnings.AddTopic(finding.Of(status.AlreadyDone), name, "")
+		}
+		if n := d.chosen.finished[name].Written(); n > 0 {
+			warnings.AddTopic(finding.Of(status.SourceWrittenAfterCutover).In(status.CaseLaterWave), name, human.Plural(n, "offset"))
+		}
+	}
+	return warnings
 }
 
 // selectGateways decides whether the plan moves the clients. They move if the plan leaves no topic on their cluster.

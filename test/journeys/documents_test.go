@@ -16,7 +16,7 @@ import (
 
 var (
 	// excerptBlock matches a code block that shows steps of a journey. Its groups are the journey's name and the block's text.
-	excerptBlock = regexp.MustCompile("(?ms)^```console journey=(\\S+)\n(.*?)^```$")
+	excerptBlock = regexp.MustCompile("(?ms)^```console journey=(\\S+)\n(.*?\n)```$")
 	// anyExcerptFence matches every line that is meant to open such a block, also in a list or a quotation.
 	anyExcerptFence = regexp.MustCompile("(?m)^[ \t>]*(```|~~~).*journey=.*")
 	// prompt matches the line of one command in such a block.
