@@ -31,11 +31,10 @@ type Finder struct {
 // gaps.
 func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why Purpose) (*Measurement, error) {
 	measured := &Measurement{
-		Observation: new(*observed),
+		Observation: observed.Without(nil), // a copy, to which prepare adds partitions
 		Promoted:    map[string]*topicstate.Promotion{},
 		Failed:      map[route.Partition]error{},
 	}
-	measured.Partitions = slices.Clone(observed.Partitions) // prepare adds partitions
 	var unproven []boundary.CutPartition
 	for name := range observed.Topics {
 		if record := observed.Promotions.Promoted[name]; record != nil && record.Recorded && !record.FailedBack() {

@@ -77,12 +77,9 @@ type Observation struct {
 	Groups *groupsync.Status
 }
 
-// Without returns the observation of the other topics. It may share Topics and Partitions with o.
+// Without returns the observation of the other topics.
 func (o *Observation) Without(topics map[string]bool) *Observation {
 	next := *o
-	if len(topics) == 0 {
-		return &next
-	}
 	next.Topics = maps.Clone(o.Topics)
 	maps.DeleteFunc(next.Topics, func(name string, _ Topic) bool { return topics[name] })
 	next.Partitions = slices.DeleteFunc(slices.Clone(o.Partitions), func(p route.Partition) bool { return topics[p.Topic] })
