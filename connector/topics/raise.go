@@ -66,10 +66,9 @@ func (m *Manager) raise(ctx context.Context, pairs map[string]topicPair) map[str
 func raisedEvent(name string, pair topicPair, applied map[string]string) events.Event {
 	var texts []string
 	for _, key := range slices.Sorted(maps.Keys(applied)) {
-		texts = append(texts, fmt.Sprintf("%s=%s (was %s)", key, applied[key], pair.target.Configs[key]))
+		texts = append(texts, fmt.Sprintf("set %s=%s on target topic %s (was %s)", key, applied[key], name, pair.target.Configs[key]))
 	}
-	return events.OfSyncedConfig(pair.sources.names[0]).
-		Because(fmt.Sprintf("set %s on target topic %s", strings.Join(texts, ", "), name))
+	return events.OfSyncedConfig(pair.sources.names[0]).Because(strings.Join(texts, "; "))
 }
 
 // raiseSynced calls raise for those topics whose configs the route is known to sync. It omits a topic for which that
