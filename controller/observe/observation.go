@@ -77,7 +77,7 @@ type Observation struct {
 	Groups *groupsync.Status
 }
 
-// Without returns the observation of the other topics.
+// Without returns the observation of the other topics. Topics and Partitions are always copies, because callers change them.
 func (o *Observation) Without(topics map[string]bool) *Observation {
 	next := *o
 	next.Topics = maps.Clone(o.Topics)

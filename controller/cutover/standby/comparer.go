@@ -153,9 +153,6 @@ func (c *Comparer) due(ctx context.Context) bool {
 
 func (c *Comparer) unpromoted(topics map[string]observe.Topic) map[string]observe.Topic {
 	promoted := c.deps.Promotions().Promoted
-	if len(promoted) == 0 {
-		return topics
-	}
 	topics = maps.Clone(topics)
 	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return promoted[name] != nil })
 	return topics
