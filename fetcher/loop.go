@@ -43,7 +43,9 @@ type loop struct {
 	dirty   []*slot // idle partitions whose fetch offset must be refreshed before the next fetch
 	changed []*slot // partitions that may have to be listed in the next incremental Fetch request
 	// current is true if the hot loop has had no message and no result for a partition since it has queried its lanes.
-	current  bool
+	current bool
+	// visitAt is the time at which the hot loop must visit its partitions again although it is current.
+	visitAt  time.Time
 	gone     []*slot // partitions to remove from the fetch session
 	session  session
 	hotLimit int64 // size limit of the next fetch in bytes; for idle partitions, it is below ColdBytes only while a quota applies
@@ -311,15 +313,7 @@ func (l *loop) setPaused(s *slot, paused bool) {
 // have changed, because there can be 10,000 of them.
 func (l *loop) queryLanes(now time.Time) {
 	if l.hot {
-		// Most responses are empty if the partitions have a record only now and then. Only a paused lane needs polling.
-		unchanged := l.current && l.active == len(l.slots)
-		l.current = true
-		for _, s := range l.slots {
-			if !unchanged || s.m.identity != nil { // planReread must see each request, to notice a pause before it
-				l.queryLane(s)
-			}
-			l.cool(s, now)
-		}
+		l.queryActiveLanes(now)
 		return
 	}
 	for _, s := range l.dirty {
@@ -328,6 +322,27 @@ func (l *loop) queryLanes(now time.Time) {
 	}
 	clear(l.dirty)
 	l.dirty = l.dirty[:0]
+}
+
+// queryActiveLanes is queryLanes for the hot loop.
+func (l *loop) queryActiveLanes(now time.Time) {
+	// Most responses are empty if the partitions have a record only now and then. Only a paused lane needs polling.
+	unchanged := l.current && l.active == len(l.slots)
+	if unchanged && now.Before(l.visitAt) {
+		return
+	}
+	l.current = true
+	l.visitAt = now.Add(l.f.cfg.ColdAfter / 2) // to notice the partitions that have become idle
+	for _, s := range l.slots {
+		rereads := s.m != nil && s.m.identity != nil
+		if rereads { // planReread must see each request, to notice a pause before it
+			l.visitAt = now
+		}
+		if !unchanged || rereads {
+			l.queryLane(s)
+		}
+		l.cool(s, now)
+	}
 }
 
 func (l *loop) queryLane(partSlot *slot) {
@@ -429,13 +444,17 @@ func (l *loop) fetch(ctx context.Context) {
 // partitions' queues, but at most about twice the size of the last response. This cap keeps a pending fetch from
 // reserving memory that other fetchers need.
 func (l *loop) hotBytes() int64 {
+	limit := min(l.hotLimit, int64(l.f.cfg.MaxBytes))
 	var sum int64
 	for _, s := range l.slots {
 		if !s.paused {
 			sum += int64(s.want.maxBytes)
 		}
+		if sum >= limit {
+			return limit
+		}
 	}
-	return min(sum, l.hotLimit, int64(l.f.cfg.MaxBytes))
+	return sum
 }
 
 // resize adapts the size limit of fetches to the size and the batch count of the last response. A throttled response

@@ -432,9 +432,10 @@ func (s *Stream) commit(ctx context.Context) error {
 
 // commitLocked is the only function in this package that commits checkpoints. The caller holds s.saving.
 func (s *Stream) commitLocked(ctx context.Context) error {
-	var checkpoints []offsets.Checkpoint
+	active := s.listActive()
+	checkpoints := make([]offsets.Checkpoint, 0, len(active))
 	var lanes []*Lane
-	for _, l := range s.listActive() {
+	for _, l := range active {
 		if c, changed := l.takeCheckpoint(); changed {
 			checkpoints = append(checkpoints, c)
 			lanes = append(lanes, l)

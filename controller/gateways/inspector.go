@@ -206,9 +206,7 @@ func (w Writes) addEndedTransactions(producers map[route.Partition][]wire.Active
 
 // CheckFailover runs CheckSwitch for a failover, with the latest surveys. It does no I/O. The facts that Clients would
 // read in addition cause only warnings in a failover.
-func (in *Inspector) CheckFailover(
-	observed *observe.Observation, moves func(topic string) bool, policy finding.Policy,
-) finding.Set {
+func (in *Inspector) CheckFailover(observed *observe.Observation, delayed map[string]bool, policy finding.Policy) finding.Set {
 	view := in.Registry.View()
 	if !view.OnSource() {
 		return nil
@@ -218,10 +216,10 @@ func (in *Inspector) CheckFailover(
 		Forced:         true,
 		Target:         in.Target.Name,
 		Policy:         policy,
-		Moves:          moves,
+		Moves:          observed.Selects,
 		mayHaveOldCopy: in.MayHaveOldCopy,
 	}
-	clients := surveyedClients(view, observed, failover)
+	clients := surveyedClients(view, observed.Without(delayed), failover)
 	found, _ := checkSwitch(clients)
 	return found
 }

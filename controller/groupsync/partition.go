@@ -14,6 +14,7 @@ import (
 
 // sourcePartition is what a round knows about a source partition. All groups share it.
 type sourcePartition struct {
+	source   route.Partition
 	template commit // the fields of a consumer's commit that do not depend on the group
 
 	target       route.Partition // Partition is -1 if the target partition is unknown
@@ -37,9 +38,17 @@ type sourcePartition struct {
 
 // partition returns what the round knows about a source partition.
 func (r *round) partition(source route.Partition) *sourcePartition {
-	if known := r.partitions[source]; known != nil {
-		return known
+	if r.latest == nil || r.latest.source != source { // a plan asks for each partition about ten times in a row
+		r.latest = r.partitions[source]
 	}
+	if r.latest == nil {
+		r.latest = r.describePartition(source)
+		r.partitions[source] = r.latest
+	}
+	return r.latest
+}
+
+func (r *round) describePartition(source route.Partition) *sourcePartition {
 	checkpoint := r.checkpoints[source]
 	if checkpoint == nil {
 		checkpoint = &offsets.Checkpoint{}
@@ -48,6 +57,7 @@ func (r *round) partition(source route.Partition) *sourcePartition {
 	id := cmp.Or(r.source.topics[source.Topic].ID, checkpoint.SourceTopicID)
 	digests := r.term.digests.of(r.source.listing.ClusterID, source.Topic, id)
 	part := &sourcePartition{
+		source:   source,
 		template: commit{cluster: digests.cluster, topicID: digests.topicID, origin: digests.origin},
 		target:   route.Partition{Topic: r.topics[source.Topic].Target, Partition: -1},
 
@@ -67,7 +77,6 @@ func (r *round) partition(source route.Partition) *sourcePartition {
 	if log, known := r.source.log(source); known {
 		r.term.sourceStarts[source] = log.Start
 	}
-	r.partitions[source] = part
 	return part
 }
 

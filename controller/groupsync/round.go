@@ -139,6 +139,7 @@ type round struct {
 	cutovers          Cutovers
 	cutoversErr       error
 	partitions        map[route.Partition]*sourcePartition // filled on demand
+	latest            *sourcePartition                     // the latest result of partition
 	targetTopics      map[string]bool                      // filled on demand; see isTargetTopic
 	inexact           map[refinement]bool
 }

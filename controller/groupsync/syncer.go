@@ -72,7 +72,8 @@ type Mirror interface {
 	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. The values
 	// are the names on the target, or empty if unknown. It does no I/O.
 	Selected(names []string) map[string]string
-	// Copied returns all mirrored source topics, with only their targets and partition counts. It does no I/O.
+	// Copied returns all mirrored source topics, with only their targets and partition counts. It does no I/O. The
+	// result must not be changed.
 	Copied() map[string]Topic
 	// Started lists the partitions that have a checkpoint. It returns nil after an error.
 	Started(ctx context.Context) []route.Partition

@@ -72,6 +72,7 @@ type Deps struct {
 type Topics struct {
 	deps     Deps
 	copied   listing[[]metasync.Topic]
+	byName   listing[map[string]groupsync.Topic]
 	assigned listing[map[string]observe.Topic]
 	copyOnly listing[copyOnlyTopics]
 	stored   atomic.Pointer[storedFacts] // never nil
@@ -148,6 +149,24 @@ func (t *Topics) Copied() []metasync.Topic {
 	now := t.inputsOf(term)
 	now.excluded = t.exclusions()
 	return slices.Clone(t.copied.get(now, func() []metasync.Topic { return t.describeCopied(&now) }))
+}
+
+// CopiedByName is like Copied, with only the targets and the partition counts. The caller must not change the result.
+func (t *Topics) CopiedByName() map[string]groupsync.Topic {
+	term, err := t.deps.Term()
+	if err != nil {
+		return nil
+	}
+	now := t.inputsOf(term)
+	now.excluded = t.exclusions()
+	return t.byName.get(now, func() map[string]groupsync.Topic {
+		copied := t.copied.get(now, func() []metasync.Topic { return t.describeCopied(&now) })
+		topics := make(map[string]groupsync.Topic, len(copied))
+		for _, topic := range copied {
+			topics[topic.Source] = groupsync.Topic{Target: topic.Target, Partitions: topic.Partitions}
+		}
+		return topics
+	})
 }
 
 func (t *Topics) inputsOf(term *controller.Term) inputs {

@@ -113,7 +113,7 @@ func WithFailoverOfGroups(ofLogs finding.Set, observed *observe.Observation, pol
 	if Unreachable(ofLogs) {
 		return slices.Clone(ofLogs)
 	}
-	return slices.Concat(ofLogs, LastKnownGroups(observed.Without(ofLogs.Delayed(policy))))
+	return slices.Concat(ofLogs, LastKnownGroups(observed, ofLogs.Delayed(policy)))
 }
 
 // ReadableFillers reports a partition whose fillers before an offset the cutover cannot delete. Consumers would take the

@@ -39,7 +39,7 @@ func GroupsLeftRunning(observed *observe.Observation) (found finding.Set) {
 // given up the offsets in unfinished transactions. No Kafka API names the producer of such an offset, so a switch cannot
 // abort it.
 func ReleasedGroups(observed *observe.Observation, leavesPending bool) finding.Set {
-	return groupRisks(observed, true, func(group *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
+	return groupRisks(observed, observed.Selects, true, func(group *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
 		reason := riskAfterDrain(group, risk)
 		reason.Resolved = leavesPending && risk.Pending && !group.Stale() && group.Held == ""
 		return reason, true
@@ -48,15 +48,17 @@ func ReleasedGroups(observed *observe.Observation, leavesPending bool) finding.S
 
 // RunningGroups is like Groups before a client switch. It omits what running clients cause, and what a hold resolves.
 func RunningGroups(observed *observe.Observation) finding.Set {
-	return groupRisks(observed, true, func(group *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
+	return groupRisks(observed, observed.Selects, true, func(group *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
 		ahead := risk.Code == status.GroupRepeatsRecords && risk.Cause == groupsync.CauseLag
 		return riskAfterDrain(group, risk), !ahead
 	})
 }
 
-// LastKnownGroups checks that the groups skip no record on the target. It omits what only the source could resolve.
-func LastKnownGroups(observed *observe.Observation) finding.Set {
-	return groupRisks(withoutEmptied(observed), false, func(_ *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
+// LastKnownGroups checks that the groups skip no record on the target. It omits the delayed topics, and what only the source
+// could resolve.
+func LastKnownGroups(observed *observe.Observation, delayed map[string]bool) finding.Set {
+	moves := func(topic string) bool { return observed.Selects(topic) && !delayed[topic] && !emptied(observed, topic) }
+	return groupRisks(observed, moves, false, func(_ *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
 		return riskWithoutSource(risk), risk.Cause != groupsync.CauseSource || risk.MaySkip
 	})
 }
@@ -89,9 +91,11 @@ func riskWithoutSource(risk *groupsync.Risk) finding.Reason {
 	return reason
 }
 
-// groupRisks returns a fact for each risk to which classify gives a reason. drained is true if the cutover needs the source.
+// groupRisks returns a fact for each risk in the topics that move, if classify gives it a reason. drained is true if the
+// cutover needs the source.
 func groupRisks(
-	observed *observe.Observation, drained bool, classify func(*groupsync.Group, *groupsync.Risk) (finding.Reason, bool),
+	observed *observe.Observation, moves func(topic string) bool, drained bool,
+	classify func(*groupsync.Group, *groupsync.Risk) (finding.Reason, bool),
 ) (found finding.Set) {
 	if observed.Groups == nil {
 		found.Add(finding.Of(status.GroupSyncOff), "")
@@ -101,7 +105,7 @@ func groupRisks(
 		checkpoint, started := observed.Started(p)
 		return !started || !checkpoint.Identical()
 	})
-	found = groupWarnings(observed, identical)
+	found = groupWarnings(observed.Groups, moves, identical)
 	if observed.Groups.Outdated {
 		found.Add(finding.Of(status.GroupsNotChecked), "")
 	}
@@ -109,7 +113,7 @@ func groupRisks(
 		found.Add(finding.Of(status.GroupNotSynced).In(status.CaseTemporary), observed.Groups.Error)
 	}
 
-	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects) {
+	for _, group := range observe.GroupsIn(observed.Groups, moves) {
 		var listed []finding.Reason
 		for _, risk := range group.Risks() {
 			reason, applies := classify(&group, &risk)
@@ -165,14 +169,14 @@ func OneCluster(overlaps []groupsync.Overlap, err error, standby string, ignored
 // groupWarnings lists the Kafka Streams applications that must delete their state directories, and the patterns without
 // a group. The state stays valid only if all topics of the cutover have identical offsets, because the topics of an
 // application's global tables are not known.
-func groupWarnings(observed *observe.Observation, identical bool) (found finding.Set) {
-	keepsOffsets := func(topic string) bool { return identical && observed.Selects(topic) }
-	for _, group := range observed.Groups.Groups {
-		if slices.ContainsFunc(topicsOf(&group), observed.Selects) && group.LosesLocalState(keepsOffsets) {
+func groupWarnings(synced *groupsync.Status, moves func(topic string) bool, identical bool) (found finding.Set) {
+	keepsOffsets := func(topic string) bool { return identical && moves(topic) }
+	for _, group := range synced.Groups {
+		if group.LosesLocalState(keepsOffsets) && slices.ContainsFunc(topicsOf(&group), moves) {
 			found.AddGroup(finding.Of(status.StreamsStateInvalid), group.Group, "")
 		}
 	}
-	for _, pattern := range observed.Groups.Unmatched {
+	for _, pattern := range synced.Unmatched {
 		found.Add(finding.Of(status.GroupPatternUnmatched), pattern)
 	}
 	return found

@@ -199,17 +199,19 @@ func RebuildsComplete(observed *observe.Observation) (found finding.Set) {
 	return found
 }
 
-// withoutEmptied omits the topics that a rebuild has stopped, or has not started to copy. No group offset can be translated
-// for them. That must not block a failover, which warns of these topics with RebuildsComplete.
-func withoutEmptied(observed *observe.Observation) *observe.Observation {
-	emptied := map[string]bool{}
-	for _, p := range observed.Partitions {
-		_, started := observed.Started(p)
-		if rebuild := observed.Promotions.RebuildOf(p.Topic); rebuild != nil && (rebuild.Stopped || !started) {
-			emptied[p.Topic] = true
+// emptied reports whether a rebuild has stopped a topic, or has not started to copy it. No group offset can be translated
+// for such a topic. That must not block a failover, which warns of it with RebuildsComplete.
+func emptied(observed *observe.Observation, topic string) bool {
+	rebuild := observed.Promotions.RebuildOf(topic)
+	if rebuild == nil {
+		return false
+	}
+	for n := range observed.Topics[topic].Partitions {
+		if _, started := observed.Started(route.Partition{Topic: topic, Partition: n}); rebuild.Stopped || !started {
+			return true
 		}
 	}
-	return observed.Without(emptied)
+	return false
 }
 
 // CopiedAgain reports whether the target has acknowledged the records that the source had at the start of the new copy.

@@ -319,6 +319,5 @@ func (c *Comparer) blockers(observed *observe.Observation, ofLogs finding.Set) (
 			return item.Scope == status.ScopeGroup && item.Case == status.CaseTemporary
 		})
 	}
-	undelayed := observed.Without(found.Delayed(c.policy()))
-	return append(found, c.deps.Inspector.CheckFailover(undelayed, observed.Selects, c.policy())...)
+	return append(found, c.deps.Inspector.CheckFailover(observed, found.Delayed(c.policy()), c.policy())...)
 }

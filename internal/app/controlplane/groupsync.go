@@ -35,11 +35,7 @@ func (m groupSyncMirror) Selected(names []string) map[string]string {
 
 // Copied implements groupsync.Mirror.
 func (m groupSyncMirror) Copied() map[string]groupsync.Topic {
-	topics := map[string]groupsync.Topic{}
-	for _, t := range m.topics.Copied() {
-		topics[t.Source] = groupsync.Topic{Target: t.Target, Partitions: t.Partitions}
-	}
-	return topics
+	return m.topics.CopiedByName()
 }
 
 // View implements groupsync.Mirror.

@@ -223,27 +223,22 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, 
 	if err != nil {
 		return nil, err
 	}
-	leaders := metadata.Leaders(names)
-	unresponsive := c.removeUnresponsive(leaders)
-	logs := c.wire.LogRanges(ctx, leaders)
-	for p, log := range logs {
-		if log.Err != nil {
-			_ = c.observe(ctx, leaders[p], log.Err)
-		}
-	}
-	for p, err := range unresponsive {
-		logs[p] = wire.LogOffsets{Err: err}
-	}
+	c.mu.Lock()
+	unresponsive := maps.Clone(c.unresponsive)
+	c.mu.Unlock()
+	logs := c.wire.LogRanges(ctx, metadata.Topics, func(broker int32) error { return unresponsive[broker] })
 
 	topics := make(map[string]Topic, len(names))
 	for _, name := range names {
 		described := metadata.Topics[name]
-		topic := Topic{ID: described.ID, Logs: make([]wire.LogOffsets, len(described.Partitions)), Err: described.Err}
+		topic := Topic{ID: described.ID, Logs: logs[name], Err: described.Err}
 		if topic.Err == nil && len(topic.Logs) == 0 {
 			topic.Err = kerr.UnknownTopicOrPartition
 		}
-		for n := range topic.Logs {
-			topic.Logs[n] = logs[route.Partition{Topic: name, Partition: int32(n)}]
+		for n, log := range topic.Logs {
+			if leader := described.Partitions[n].Leader; log.Err != nil && unresponsive[leader] == nil {
+				_ = c.observe(ctx, leader, log.Err)
+			}
 		}
 		topics[name] = topic
 	}

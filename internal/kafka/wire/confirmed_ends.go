@@ -94,10 +94,8 @@ func sameLeadership(one, other TopicMetadata, partition int32) bool {
 
 // partition returns the metadata of a partition. An unknown partition has no leader.
 func (t TopicMetadata) partition(number int32) PartitionMetadata {
-	for _, p := range t.Partitions {
-		if p.Partition == number {
-			return p
-		}
+	if i := t.index(number); i >= 0 {
+		return t.Partitions[i]
 	}
 	return PartitionMetadata{Partition: number, Leader: -1, LeaderEpoch: -1}
 }

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -25,13 +24,48 @@ type LogOffsets struct {
 // A partition is left out of the remaining requests after its first error, so a broker that does not respond delays the
 // call by only one timeout.
 func (c *Client) LogOffsets(ctx context.Context, leaders map[route.Partition]int32) map[route.Partition]LogOffsets {
-	return c.listLogs(ctx, leaders, listStart, listEnd, listLastStable)
+	logs := make(logsByPartition, len(leaders))
+	c.listLogs(ctx, groupByLeader(leaders), logs, listStart, listEnd, listLastStable)
+	return logs
 }
 
-// LogRanges is like LogOffsets without the request for the last stable offsets, which are route.NoOffset.
-func (c *Client) LogRanges(ctx context.Context, leaders map[route.Partition]int32) map[route.Partition]LogOffsets {
-	return c.listLogs(ctx, leaders, listStart, listEnd)
+// LogRanges is like LogOffsets for all partitions of some topics, without the request for the last stable offsets, which
+// are route.NoOffset. The result is by topic and partition number. If skip returns an error for a broker, that broker gets
+// no request, and its partitions have the error.
+func (c *Client) LogRanges(ctx context.Context, topics map[string]TopicMetadata, skip func(broker int32) error) map[string][]LogOffsets {
+	logs := make(logsByTopic, len(topics))
+	topicsByLeader := map[int32]map[string][]int32{}
+	for name, topic := range topics {
+		logs[name] = make([]LogOffsets, len(topic.Partitions))
+		for n := range int32(len(topic.Partitions)) {
+			p := route.Partition{Topic: name, Partition: n}
+			leader := topic.partition(n).Leader
+			if err := skip(leader); err != nil {
+				logs.set(p, LogOffsets{Err: err})
+			} else {
+				addPartition(topicsByLeader, leader, p)
+			}
+		}
+	}
+	c.listLogs(ctx, topicsByLeader, logs, listStart, listEnd)
+	return logs
 }
+
+// logTable receives the results of listLogs.
+type logTable interface {
+	get(p route.Partition) LogOffsets
+	set(p route.Partition, log LogOffsets)
+}
+
+type logsByPartition map[route.Partition]LogOffsets
+
+func (t logsByPartition) get(p route.Partition) LogOffsets      { return t[p] }
+func (t logsByPartition) set(p route.Partition, log LogOffsets) { t[p] = log }
+
+type logsByTopic map[string][]LogOffsets
+
+func (t logsByTopic) get(p route.Partition) LogOffsets      { return t[p.Topic][p.Partition] }
+func (t logsByTopic) set(p route.Partition, log LogOffsets) { t[p.Topic][p.Partition] = log }
 
 // logRequest is one of the ListOffsets requests that describe a log.
 type logRequest int
@@ -43,13 +77,8 @@ const (
 )
 
 // listLogs sends the requests one after the other. The first one must be listStart.
-func (c *Client) listLogs(
-	ctx context.Context, leaders map[route.Partition]int32, requests ...logRequest,
-) map[route.Partition]LogOffsets {
+func (c *Client) listLogs(ctx context.Context, remaining map[int32]map[string][]int32, logs logTable, requests ...logRequest) {
 	unknown := route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
-	logs := make(map[route.Partition]LogOffsets, len(leaders))
-	remaining := groupByLeader(leaders)
-
 	for _, request := range requests {
 		at := AtEnd
 		if request == listStart {
@@ -57,7 +86,7 @@ func (c *Client) listLogs(
 		}
 		failed := false
 		c.listOffsetsOn(ctx, remaining, at, request == listLastStable, func(p route.Partition, listed ListedOffset) {
-			log := logs[p]
+			log := logs.get(p)
 			switch {
 			case listed.Err != nil: // an unknown offset must not look like offset 0
 				log = LogOffsets{unknown, listed.Err}
@@ -71,16 +100,27 @@ func (c *Client) listLogs(
 				log.LastStable = listed.Offset
 				log.End = max(log.End, listed.Offset)
 			}
-			logs[p] = log
+			logs.set(p, log)
 		})
 
 		if failed {
-			answering := maps.Clone(leaders)
-			maps.DeleteFunc(answering, func(p route.Partition, _ int32) bool { return logs[p].Err != nil })
-			remaining = groupByLeader(answering)
+			remaining = withoutFailed(remaining, logs)
 		}
 	}
-	return logs
+}
+
+func withoutFailed(topicsByLeader map[int32]map[string][]int32, logs logTable) map[int32]map[string][]int32 {
+	answering := map[int32]map[string][]int32{}
+	for leader, topics := range topicsByLeader {
+		for name, partitions := range topics {
+			for _, n := range partitions {
+				if p := (route.Partition{Topic: name, Partition: n}); logs.get(p).Err == nil {
+					addPartition(answering, leader, p)
+				}
+			}
+		}
+	}
+	return answering
 }
 
 // FindLeaders sends a Metadata request, and returns the broker IDs of the leaders of the given partitions. It omits
