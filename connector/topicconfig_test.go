@@ -311,6 +311,34 @@ func TestLongerRetentionOnTheSourceIsARiskOnlyIfTheRouteCannotFollow(t *testing.
 	}
 }
 
+// Regression test: a worker raised the retention after a failover, because the source had hung during the comparison.
+func TestTopicThatHasLeftDuringAComparisonIsNotChanged(t *testing.T) {
+	t.Parallel()
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		l := newConfigFixture(t)
+		require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "1000"}))
+		l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.TopicConfigs.Enabled = true })
+		l.awaitCopying()
+
+		hanging, respond := context.WithCancel(t.Context())
+		defer respond()
+		var requested atomic.Bool
+		l.source.ControlKey(int16(kmsg.DescribeConfigs), func(kmsg.Request) (kmsg.Response, error, bool) {
+			l.source.DropControl()
+			requested.Store(true)
+			l.source.SleepControl(func() { <-hanging.Done() })
+			return nil, nil, false
+		})
+		testkit.AwaitTrue(t, requested.Load)
+		l.alter(l.source, "orders", "retention.ms", "9000")
+		require.NoError(t, l.connector.Assignment.Offline(t.Context(), parts("orders", 1)[0]))
+		respond()
+
+		require.Never(t, func() bool { return len(l.awaitEvents(events.ConfigSynced, 0)) > 0 }, 10*time.Second, time.Second)
+		l.requireCreated("orders-copy", map[string]string{"retention.ms": "1000"})
+	})
+}
+
 // A promote changes the configs of a topic, and an undo can give the topic back to the worker before its next check.
 func TestChangeOfATopicThatIsNotMirroredIsNotReported(t *testing.T) {
 	t.Parallel()

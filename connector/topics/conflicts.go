@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -235,7 +236,7 @@ func (w *ConflictMonitor) compare(ctx, readCtx context.Context, targets []string
 	slices.Sort(targets)
 	var reports, denials []events.Event
 	for chunk := range slices.Chunk(slices.Compact(targets), MaxPerRequest) {
-		for target, next := range w.manager.readConflicts(readCtx, chunk, local, w.isNew) {
+		for target, next := range w.read(readCtx, chunk, local) {
 			next.sources = local[target]
 			next.reporter = assigned.Reports[target]
 			switch state, report := w.record(target, next); {
@@ -269,11 +270,10 @@ func (w *ConflictMonitor) isNew(target string, conflict topicconfig.Conflict) bo
 	return last.compared && !slices.Contains(last.conflicts, conflict)
 }
 
-// readConflicts returns the conflicts of each target topic, or the error that prevented the comparison. It first tries
+// read returns the conflicts of each target topic, or the error that prevented the comparison. It first tries
 // to resolve the new conflicts that delete records and that config sync would resolve.
-func (m *Manager) readConflicts(
-	ctx context.Context, targets []string, local Groups, isNew func(target string, conflict topicconfig.Conflict) bool,
-) map[string]configState {
+func (w *ConflictMonitor) read(ctx context.Context, targets []string, local Groups) map[string]configState {
+	m := w.manager
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)
 	defer cancel()
 	readAt := time.Now()
@@ -297,13 +297,18 @@ func (m *Manager) readConflicts(
 		case state.err == nil:
 			have := topicconfig.Target{Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target]}
 			state.conflicts, state.syncing = view.conflicts(target, meta.Topics[target].ID, sources[target], have)
-			if slices.ContainsFunc(state.deletingUntilSync(), func(c topicconfig.Conflict) bool { return isNew(target, c) }) {
+			if slices.ContainsFunc(state.deletingUntilSync(), func(c topicconfig.Conflict) bool { return w.isNew(target, c) }) {
 				toRaise[target] = topicPair{sources[target], have}
 			}
 		}
 		states[target] = state
 	}
 
+	// A request to a source that hangs can outlast a failover. The applications then own the configs of the target topic.
+	if len(toRaise) > 0 {
+		stillLocal := w.assigned().Groups
+		maps.DeleteFunc(toRaise, func(target string, _ topicPair) bool { return stillLocal[target] == nil })
+	}
 	for target, raised := range m.raiseSynced(ctx, view, meta, toRaise) {
 		have := toRaise[target].target
 		have.Configs = topicconfig.With(have.Configs, raised.applied)
