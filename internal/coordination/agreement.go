@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
 
 // Describe sets the digests of the routes in the node's file, by route name. The other nodes read them in the node's
@@ -106,12 +107,15 @@ func Selections(ctx context.Context, state kv.Store) (map[string]StoredSelection
 		return nil, err
 	}
 	all := map[string]StoredSelection{}
+	excluded := map[string][]string{}
 	for _, key := range keys {
 		name, rest, _ := strings.Cut(key, "/")
 		stored := all[name]
 		switch kind, topic, _ := strings.Cut(rest, "/"); {
-		case kind+"/" == keyTopic, kind+"/" == keyExcluded:
+		case kind+"/" == keyTopic:
 			stored.Topics = append(stored.Topics, topic)
+		case kind+"/" == keyExcluded:
+			excluded[name] = append(excluded[name], topic)
 		case rest == keyRoute:
 			entries, err := state.Peek(ctx, prefix+key)
 			if err != nil {
@@ -134,5 +138,29 @@ func Selections(ctx context.Context, state kv.Store) (map[string]StoredSelection
 		}
 		all[name] = stored
 	}
+
+	for name, topics := range excluded {
+		own, err := onceMirrored(ctx, kvstore.New(state, name), topics)
+		if err != nil {
+			return nil, err
+		}
+		stored := all[name]
+		stored.Topics = append(stored.Topics, own...)
+		all[name] = stored
+	}
 	return all, nil
+}
+
+// onceMirrored removes the excluded topics that a route has never mirrored. A route also excludes the topics that another
+// deployment has promoted under the same route name. If the store has no checkpoints, they may be in another backend.
+func onceMirrored(ctx context.Context, store *kvstore.Store, excluded []string) ([]string, error) {
+	stored, err := store.Inventory(ctx)
+	if err != nil || len(stored.Partitions) == 0 {
+		return excluded, err
+	}
+	started := map[string]bool{}
+	for _, p := range stored.Partitions {
+		started[p.Topic] = true
+	}
+	return slices.DeleteFunc(excluded, func(topic string) bool { return !started[topic] }), nil
 }
