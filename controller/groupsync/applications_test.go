@@ -67,6 +67,8 @@ func TestMetadataIsCopiedOnlyIfThatIsSafe(t *testing.T) {
 		"identical offsets":           {"done: 160", 0, 200, true, false},
 		"later records still missing": {"done: 260", 0, 300, false, true},
 		"member ID":                   {"kgo-5f0c2a9e-7b1d-4c3a-9e55-0a1b2c3d4e5f", 100, 200, false, false},
+		"member ID of KIP-848":        {"XwwqnnsdTDq-VQob_D1OXw==", 100, 200, false, false},
+		"other state in base64":       {"ZG9uZTogMTYwLCAxNjIsIDE2NQ==", 100, 200, false, true},
 		"state that has a UUID":       {"done: 160, run-5f0c2a9e-7b1d-4c3a-9e55-0a1b2c3d4e5f", 100, 200, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -243,7 +243,7 @@ func (p *plan) metadataFor(source route.Partition, offset route.Offset) (metadat
 	return "", latest.metadata != "" && !memberID.MatchString(latest.metadata)
 }
 
-// memberID matches the ID that a coordinator gives a member of a classic group: its client ID or instance ID, and a UUID.
-// franz-go commits that ID as metadata by default, and never reads it. The ID of a member of a KIP-848 group is only
-// base64, as is the state of other libraries, so it still counts as metadata.
-var memberID = regexp.MustCompile(`^[\w.-]*-[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}$`)
+// memberID matches the member ID that franz-go commits as metadata by default, and never reads. In a classic group, it is the
+// client ID or instance ID, and a UUID. In a KIP-848 group, it is 16 bytes in padded URL-safe base64. Other libraries store
+// their state in base64, so no other length may match.
+var memberID = regexp.MustCompile(`^([\w.-]*-[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}|[\w-]{21}[AQgw]==)$`)
