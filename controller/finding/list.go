@@ -71,10 +71,10 @@ type factKey struct {
 
 func (f *Fact) key() factKey { return factKey{f.Code, f.OfStatus, f.Name, f.Subject, f.Detail} }
 
-// coarseKey has the subject only for groups, users and ACLs. One check may name a topic, and another its partitions.
+// coarseKey has the subject only for groups, users, ACLs and configs. One check may name a topic, and another its partitions.
 func (f *Fact) coarseKey() factKey {
 	ofAccess := f.Code == status.ACLNotOnTarget || f.Code == status.AccessDeniedOnTarget || f.Code == status.ScramUserMissing
-	if ofAccess || f.Scope == status.ScopeGroup {
+	if ofAccess || f.Code == status.ConfigDiffers || f.Scope == status.ScopeGroup {
 		return factKey{code: f.Code, subject: f.Subject}
 	}
 	return factKey{code: f.Code}

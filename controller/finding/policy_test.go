@@ -58,8 +58,12 @@ func TestRepeatedFactsAreListedOnce(t *testing.T) {
 	group := func(name string, ofStatus bool) Fact {
 		return Fact{Code: status.GroupSkipsRecords, OfStatus: ofStatus, Scope: status.ScopeGroup, Subject: name}
 	}
+	config := func(topic string, ofStatus bool) Fact {
+		return Fact{Code: status.ConfigDiffers, OfStatus: ofStatus, Scope: status.ScopeTopic, Subject: topic}
+	}
 
 	for name, test := range map[string]struct{ facts, want Set }{
+		"configs":         {Set{config("a", false), config("a", true), config("b", true)}, Set{config("a", false), config("b", true)}},
 		"equal":           {Set{gap, gap}, Set{gap}},
 		"other detail":    {Set{gap, otherGap}, Set{gap, otherGap}},
 		"stronger effect": {Set{delayed, gap}, Set{gap}},

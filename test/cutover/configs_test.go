@@ -186,3 +186,28 @@ func TestCutoverWarnsOnceOfAConfigThatTheTargetRejects(t *testing.T) {
 		})
 	}
 }
+
+func TestDryRunListsARejectedConfigOnceAndHidesNoOtherTopic(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith("orders", "segment.bytes=7000000")
+		w.a.createWith("payments", "retention.ms=7200000")
+		w.b.createWith("payments", "retention.ms=-1") // config sync does not change an existing topic
+		kfaketest.RestrictConfigs(w.b.fake, kfaketest.ConfigRules{Rejected: []string{"segment.bytes"}})
+		w.syncConfigs("")
+		p := w.run()
+		p.caughtUp()
+		p.awaitCondition(status.ConfigDiffers, true)
+
+		for _, kind := range []cutover.Kind{cutover.Promote, cutover.Failover} {
+			plan, err := p.request(request{Kind: kind, DryRun: true})
+			require.NoError(t, err)
+			var listed []string
+			for _, warning := range plan.Warnings {
+				if warning.Code == status.ConfigDiffers {
+					listed = append(listed, warning.Subjects...)
+				}
+			}
+			require.ElementsMatch(t, []string{"orders", "payments"}, listed, kind)
+		}
+	})
+}
