@@ -199,17 +199,18 @@ func (m *Manager) create(
 // reports the configs that the target lists or a rule sets, so the events have only the others.
 func notAppliedEvents(specs []Topic, results map[string]provision.Result, groups Groups) (reports []events.Event) {
 	byDifferences := map[string][]string{}
-	breaksRule := map[string]bool{} // by the same key
+	isConflict := map[string]bool{} // by the same key
 	for _, spec := range specs {
 		result := results[spec.Name]
 		byRule := func(d provision.Difference) bool { return spec.Policy.Overrides[d.Key] != "" }
+		needsCorrection := func(d provision.Difference) bool { return byRule(d) || slices.Contains(spec.Required, d.Key) }
 		differences := slices.DeleteFunc(slices.Clone(result.Differences), func(d provision.Difference) bool {
 			return spec.Policy.Enabled && (result.Effective[d.Key] != "" || byRule(d))
 		})
 		if result.Created && len(differences) > 0 {
 			text := provision.Describe(differences)
 			byDifferences[text] = append(byDifferences[text], spec.Name)
-			breaksRule[text] = breaksRule[text] || slices.ContainsFunc(differences, byRule)
+			isConflict[text] = isConflict[text] || slices.ContainsFunc(differences, needsCorrection)
 		}
 	}
 
@@ -217,7 +218,7 @@ func notAppliedEvents(specs []Topic, results map[string]provision.Result, groups
 		first := slices.Min(names)
 		report := events.OfUnappliedConfig(groups[first][0]).
 			Because(fmt.Sprintf("created target topic %s without %s", human.AndMore(first, len(names)-1), text))
-		if breaksRule[text] { // only an operator's own value needs a correction
+		if isConflict[text] {
 			report = conflictEvent(report.Topic, report.Message, report.Reason)
 		}
 		reports = append(reports, report)
