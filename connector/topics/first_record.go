@@ -101,7 +101,7 @@ func (m *Manager) prepareTarget(ctx context.Context, view syncView, pair *Pair, 
 
 	var raised provision.Result
 	switch {
-	case policy.Enabled && (created || policy.ExistingTopics):
+	case policy.Enabled && policy.MayChange(created, writer):
 		if raised, err = m.raiseBeforeStart(ctx, name, sources, target); err != nil {
 			return err
 		}

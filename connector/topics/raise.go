@@ -2,7 +2,6 @@ package topics
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -66,7 +65,7 @@ func (m *Manager) raise(ctx context.Context, pairs map[string]topicPair) map[str
 func raisedEvent(name string, pair topicPair, applied map[string]string) events.Event {
 	var texts []string
 	for _, key := range slices.Sorted(maps.Keys(applied)) {
-		texts = append(texts, fmt.Sprintf("set %s=%s on target topic %s (was %s)", key, applied[key], name, pair.target.Configs[key]))
+		texts = append(texts, topicconfig.DescribeChange(name, key, pair.target.Configs[key], applied[key]))
 	}
 	return events.OfSyncedConfig(pair.sources.names[0]).Because(strings.Join(texts, "; "))
 }
@@ -83,9 +82,9 @@ func (m *Manager) raiseSynced(
 	synced := map[string]topicPair{}
 	for name, pair := range pairs {
 		writer, err := view.otherWriter(name, pair.sources)
-		alone := writer == "" && unlessRejected(err) == nil
+		known := unlessRejected(err) == nil && failed[name] == nil
 		created := view.records()[name].Owns(meta.Topics[name].ID, settings[name].Overrides)
-		if alone && failed[name] == nil && (created || view.policy.ExistingTopics) {
+		if known && view.policy.MayChange(created, writer) {
 			synced[name] = pair
 		}
 	}

@@ -312,7 +312,7 @@ func (v syncView) otherWriter(name string, sources sourceSet) (string, error) {
 
 // synced reports whether the controller syncs the configs of a target topic that has no other writer.
 func (v syncView) synced(name string, id route.TopicID) bool {
-	return v.policy.Enabled && (v.policy.ExistingTopics || v.records()[name].MayOwn(id))
+	return v.policy.Enabled && v.policy.MayChange(v.records()[name].MayOwn(id), "")
 }
 
 // withoutSynced removes from the keys of changed configs those that now have the value that config sync sets. The

@@ -42,7 +42,7 @@ func (t *topicConfigs) otherWriter() string { return cmp.Or(t.declaredWriter, t.
 // planConfigs returns the config changes of one target topic, and the topic's next record.
 func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record) {
 	created := topic.record.Owns(topic.targetID, topic.overrides)
-	synced := (created || cfg.Configs.ExistingTopics) && topic.otherWriter() == ""
+	synced := cfg.Configs.MayChange(created, topic.otherWriter())
 	if topic.sourceConfigs == nil {
 		return topic.planRemaining(cfg, synced, topic.record.Withheld, topic.target.Configs), topic.record
 	}

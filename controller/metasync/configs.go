@@ -199,7 +199,7 @@ func (r *configRound) unreadable(t *topicConfigs, err error) {
 		r.err = cmp.Or(r.err, err)
 	case errors.Is(err, errclass.ErrUnsupported): // Kafka 0.10 has no DescribeConfigs, and an alert would never end
 		status = Skipped
-	case t.declaredWriter != "", !r.cfg.Configs.ExistingTopics && !t.record.MayOwn(t.targetID):
+	case !r.cfg.Configs.MayChange(t.record.MayOwn(t.targetID), t.declaredWriter):
 		status = Skipped
 	}
 	r.changes = append(r.changes, t.change("*", status, err.Error()))

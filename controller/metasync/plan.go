@@ -1,7 +1,6 @@
 package metasync
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -80,12 +79,12 @@ func (c *Change) ID() string {
 	return strings.Join([]string{kind, c.Topic, c.Name, string(c.Action), c.Desired}, " ")
 }
 
-// String describes the change, such as "set retention.ms=7200000 on topic orders (was 3600000)".
+// String describes the change.
 func (c *Change) String() string {
 	if c.Kind == ACLs {
 		return string(c.Action) + " " + c.Name
 	}
-	return "set " + c.Name + "=" + c.Desired + " on target topic " + c.Topic + " (was " + cmp.Or(c.Current, "unset") + ")"
+	return topicconfig.DescribeChange(c.Topic, c.Name, c.Current, c.Desired)
 }
 
 // block marks a change as needing an operator.

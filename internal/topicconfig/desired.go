@@ -220,6 +220,11 @@ func (p Policy) Differences(set map[string]string, sources []Source, target Targ
 	return found
 }
 
+// DescribeChange returns a text such as "set retention.ms=7200000 on target topic orders (was 3600000)".
+func DescribeChange(topic, key, current, desired string) string {
+	return "set " + key + "=" + desired + " on target topic " + topic + " (was " + cmp.Or(current, "unset") + ")"
+}
+
 // ElectsCleanly reports whether a config forbids unclean leader elections. A standby needs that value, so it is not reported
 // as a difference from the source.
 func ElectsCleanly(key, value string) bool {

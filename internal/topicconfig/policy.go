@@ -32,6 +32,12 @@ type Policy struct {
 	sourceOverrides map[string]string // the overrides of the forward direction
 }
 
+// MayChange reports whether the workers and config sync may change the configs of a target topic, if config sync is
+// enabled. created is the result of Record.Owns. otherWriter describes another writer of the topic, or is empty.
+func (p Policy) MayChange(created bool, otherWriter string) bool {
+	return (created || p.ExistingTopics) && otherWriter == ""
+}
+
 // For returns the policy for the target topic of the given source topics. Call it before every method that takes the
 // configs of a topic. If the source topics disagree on a config, none of their values applies.
 func (p Policy) For(sources ...string) Policy {
