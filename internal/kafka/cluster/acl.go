@@ -97,7 +97,8 @@ type AuthorizationError struct {
 	Err error // contains the Kafka error code
 }
 
-// Error names the Kafka error code, the cluster, the principal, the operation and the resource.
+// Error names the Kafka error code, the cluster, the principal, the operation and the resource. It has no remedy,
+// because only the caller knows whether the ACL is optional.
 func (e *AuthorizationError) Error() string {
 	text := e.Denial(e.ACL)
 	if code, ok := errclass.Code(e.Err); ok {
@@ -106,7 +107,7 @@ func (e *AuthorizationError) Error() string {
 	if topic, ok := errors.AsType[*sarama.TopicError](e.Err); ok && topic.ErrMsg != nil {
 		text += " (broker message: " + *topic.ErrMsg + ")"
 	}
-	return text + "; grant this ACL"
+	return text
 }
 
 // Unwrap returns the broker's error.
