@@ -305,6 +305,7 @@ check("a route that has failed over is not green, and can be retired", HEALTHY, 
   await changeRoute(page, { ...problem("promoted", "failed_over", "warning", "failed over, not replicated"), promoted: true, lag_records: 0, recovery_point_seconds: -1 });
   await page.locator(".health.warn", { hasText: "Failed over, not replicated" }).waitFor();
   assert.equal(await page.locator(".good, .arrow.flows").or(page.getByText("caught up")).count(), 0);
+  assert.match(await page.locator(".diagram .cluster").first().textContent(), /may be unreachable/);
   await page.getByRole("link", { name: "Retire…" }).click();
   assert.equal(await page.getByLabel("Action").inputValue(), "retire");
   await page.unrouteAll({ behavior: "ignoreErrors" });
@@ -489,6 +490,34 @@ check("the dialog of a failback that deletes records shows the command that expo
   }
 });
 
+check("the dialog of a rebuild waits for a long comparison, and accepting a risk does not repeat it", MANY, "failover?action=failback-rebuild", async (page) => {
+  const unique = [{ topic: "orders", partition: 0, from: 1, to: 2, records: 1 }];
+  const plan = { kind: "failback", rebuild: true, state: "planned", steps: [], totals: { topics: 2000 } };
+  const comparing = { ...plan, summary: { headline: "" }, warnings: [{ code: "comparing_records" }] };
+  const blockers = [{ code: "stranded_records", risk: "stranded_records", summary: "" }];
+  const compared = { ...plan, summary: { headline: "", risks: [{ risk: "stranded_records" }] }, compared: true, unique_records: unique, blockers };
+  let dryRuns = 0;
+  await page.route(/\/api\/v1\/cutovers\?route/, (r) => {
+    if (r.request().method() !== "POST") return r.fallback();
+    if (r.request().postDataJSON().dry_run) dryRuns++;
+    return r.fulfill({ json: dryRuns === 3 ? compared : comparing }); // the server returns each result only once
+  });
+  await press(page, "Show the plan");
+  await see(page, "Nothing has been changed yet.");
+  assert.equal(dryRuns, 3);
+
+  const start = dialog(page).locator("button.destructive");
+  for (const checked of [true, false, true]) {
+    await dialog(page).getByRole("checkbox").click();
+    await dialog(page).getByRole("checkbox", { checked }).waitFor();
+    assert.equal(await start.isEnabled(), checked);
+  }
+  const [request] = await Promise.all([page.waitForRequest((r) => r.method() === "POST"), start.click()]);
+  const { accept, discard, dry_run } = request.postDataJSON();
+  assert.deepEqual({ accept, discard, dry_run, dryRuns }, { accept: ["stranded_records"], discard: unique, dry_run: false, dryRuns: 3 });
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
 check("a command with 100 topics leaves the risks on the screen, and is copied in full", MANY, "failover?action=failback", async (page) => {
   const command = `causeway cutovers undo --topics '${Array.from({ length: 100 }, (_, i) => "payments.settlements.topic" + i)}' --route default`;
   const blocker = { label: "blocker", text: "", remedy: `Run \`${command}\`.` };
@@ -555,7 +584,7 @@ check("an unreachable server is reported", WORKER, "", async (page) => {
 
 check("routes: add, pause, resume and remove", ROUTES, "", async (page) => {
   await see(page, "All 2 routes are healthy.");
-  await page.locator(".map .node.unused", { hasText: "fra1" }).waitFor();
+  await page.locator(".map .node.unknown", { hasText: "fra1" }).waitFor();
   assert.equal(await page.getByRole("button", { name: /^Remove/ }).count(), 0); // both routes are in the file
   await press(page, "Add a route");
   await fill(page, "Name", "audit");
@@ -710,6 +739,16 @@ async function showTopology(page, pairs) {
   await page.reload();
   await page.locator("table.routes tbody tr").nth(pairs.length - 1).waitFor();
 }
+
+check("the map does not show an old source as healthy", UNHEALTHY, "", async (page) => {
+  const list = routeList([["sjc1", "dca1"], ["fra1", "dca1"]], await (await fetch(UNHEALTHY + "/api/v1/status")).json());
+  list.routes.find((r) => r.source === "sjc1").status.route.promoted = true;
+  await page.route(/\/api\/v1\/routes$/, (r) => r.fulfill({ json: list }));
+  await page.reload();
+  await page.locator(".map .node.unknown", { hasText: "sjc1" }).waitFor();
+  assert.equal(await page.locator(".map .node.unknown").count(), 1);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
 
 for (const [name, pairs] of Object.entries(topologies)) {
   check("the map is readable with " + name, UNHEALTHY, "", async (page) => {

@@ -41,7 +41,7 @@ export type RunbookEntry =
   | "topic_not_mirrored";
 
 /** The reasons that decide which buttons and colors the UI shows. A test checks that the server has each. */
-export type Reason = "failed_over" | "promoted" | "source_below_min_isr" | "source_broker_unreachable" | "source_partition_offline" | "source_reachable" | "source_unreachable";
+export type Reason = "comparing_records" | "failed_over" | "promoted" | "source_below_min_isr" | "source_broker_unreachable" | "source_partition_offline" | "source_reachable" | "source_unreachable";
 
 /** An error response from the server, or a request that got no response from it (status 0). */
 export class ApiError extends Error {

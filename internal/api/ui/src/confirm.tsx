@@ -1,7 +1,7 @@
 // The dialog that shows the dry run of a cutover, lets the operator accept its risks, and starts it.
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type RouteInfo, post } from "./api";
+import { type Reason, type RouteInfo, post } from "./api";
 import { Details } from "./components";
 import { type CutoverRequest, type Plan, type Risk, reportLink } from "./cutover";
 import { plural, sentence } from "./format";
@@ -55,31 +55,51 @@ function confirmed(request: CutoverRequest, plan: Plan): CutoverRequest {
   return mayRebuild ? { ...request, discard: plan.unique_records ?? [] } : request;
 }
 
+/** Reports whether the comparison of the records of a dry run continues on the server. */
+const isComparing = (plan: Plan): boolean => (plan.warnings ?? []).some((f) => f.code === ("comparing_records" satisfies Reason));
+
+/** Reports whether a plan has a blocker that the accepted risks do not cover. They can be newer than its dry run. */
+const isBlocked = (plan: Plan, accepted: Risk[]): boolean => (plan.blockers ?? []).some((f) => !f.risk || !accepted.includes(f.risk));
+
 function Confirmation({ of: { info, verb, request }, close }: { of: Proposal; close: () => void }): JSX.Element {
   // The request is kept with its plan, so that the confirmation starts exactly the cutover that is shown.
   const [shown, setShown] = useState<{ request: CutoverRequest; plan: Plan }>();
+  const [longComparison, setLongComparison] = useState(false);
+  const closed = useRef(false);
   const { busy, run, problem } = useRequest();
   const denial = useDenial();
   const send = (sent: CutoverRequest, dryRun: boolean): void =>
     run(async () => {
-      // The server chooses the direction, because the topics may have moved since the page was shown.
-      const plan = await post<Plan>("cutovers?route=" + encodeURIComponent(info.name), { ...sent, dry_run: dryRun });
-      if (plan.id && plan.state !== "planned" && !plan.unchanged) selectRoute(info.key, reportLink(plan.id));
-      else setShown({ request: sent, plan });
+      do {
+        // The server chooses the direction, because the topics may have moved since the page was shown.
+        const plan = await post<Plan>("cutovers?route=" + encodeURIComponent(info.name), { ...sent, dry_run: dryRun });
+        if (plan.id && plan.state !== "planned" && !plan.unchanged) return selectRoute(info.key, reportLink(plan.id));
+        setShown({ request: sent, plan });
+        if (!dryRun || !isComparing(plan)) return;
+        setLongComparison(true);
+      } while (!closed.current); // each request waits for the comparison for a while
     });
-  useEffect(() => send(request, true), []);
+  useEffect(() => {
+    send(request, true);
+    return () => void (closed.current = true);
+  }, []);
 
   const plan = shown?.plan;
   const accepted = shown?.request.accept ?? [];
   const toggle = (risk: Risk): void => {
     const accept = accepted.includes(risk) ? accepted.filter((r) => r !== risk) : [...accepted, risk];
-    send({ ...request, accept }, true);
+    // Another dry run would compare all records again. The server repeats its checks when the cutover starts.
+    if (plan?.compared && longComparison) setShown({ request: { ...request, accept }, plan });
+    else send({ ...request, accept }, true);
   };
   return (
     <>
       {plan && (
         <SummaryView of={plan.summary} level={planLevel(plan)} route={info.key}>
           <Risks of={plan} accepted={accepted} disabled={busy} toggle={toggle} />
+          {plan.compared && longComparison && plan.summary.risks?.[0] && (
+            <p class="quiet">The comparison took long, so the plan is not updated when you accept a risk.</p>
+          )}
           <ExportCommand of={plan} />
           <UniqueRecords of={plan} />
           <PlanClients of={plan} />
@@ -97,7 +117,7 @@ function Confirmation({ of: { info, verb, request }, close }: { of: Proposal; cl
           <button
             type="button"
             class="destructive"
-            disabled={busy || Boolean(denial) || Boolean(shown.plan.blockers?.length)}
+            disabled={busy || Boolean(denial) || isBlocked(shown.plan, accepted)}
             onClick={() => send(confirmed(shown.request, shown.plan), false)}
           >
             {verb} {plural(shown.plan.totals.topics, "topic")}
@@ -127,7 +147,7 @@ function ExportCommand({ of: plan }: { of: Plan }): JSX.Element | null {
   );
 }
 
-/** Shows one checkbox for each risk, with the findings that it covers. A change repeats the dry run. */
+/** Shows one checkbox for each risk, with the findings that it covers. */
 function Risks({ of: plan, accepted, disabled, toggle }: { of: Plan; accepted: Risk[]; disabled: boolean; toggle: (risk: Risk) => void }): JSX.Element | null {
   if (!plan.summary.risks?.length) return null;
   const findings = [...(plan.blockers ?? []), ...(plan.warnings ?? [])];

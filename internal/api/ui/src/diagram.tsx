@@ -41,11 +41,12 @@ export function RouteDiagram({ info, workers }: { info: RouteInfo; workers: Poll
 
 function Cluster({ route, role, name, note }: { route: Route; role: "source" | "target"; name: string; note: string }): JSX.Element {
   const down = route.unreachable === role;
+  const old = route.promoted && role === "source"; // the status does not report whether an old source responds
   return (
-    <div class={down ? "cluster bad" : "cluster"}>
-      <small>{route.promoted && role === "source" ? "old source" : role}</small>
+    <div class={down ? "cluster bad" : old ? "cluster unknown" : "cluster"}>
+      <small>{old ? "old source" : role}</small>
       <strong>{name}</strong>
-      <span>{down ? "✕ unreachable" : note}</span>
+      <span>{down ? "✕ unreachable" : old ? "may be unreachable" : note}</span>
     </div>
   );
 }

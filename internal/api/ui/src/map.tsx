@@ -55,6 +55,13 @@ export function RouteMap({ list }: { list: RouteList }): JSX.Element {
   const names = [...new Set([...list.routes.flatMap((r) => [r.source, r.target]), ...list.clusters.map((c) => c.name)])];
   const hub = links.length < 5 ? undefined : names.find((name) => links.every((l) => l.source === name || l.target === name));
   const unreachable = new Set(list.routes.map((r) => (r.status.route.unreachable ? r[r.status.route.unreachable] : "")));
+  // The status of a route does not report whether its old source responds.
+  const checked = new Set(list.routes.flatMap((r) => (r.status.route.promoted ? [r.target] : [r.source, r.target])));
+  const noteOf = (name: string): string => {
+    if (unreachable.has(name)) return "unreachable";
+    if (checked.has(name)) return "";
+    return links.some((l) => l.source === name) ? "state unknown" : "no routes";
+  };
   const { width, height, boxes } = placeClusters(names, hub, available);
   const taken = [...boxes.values()];
   const arrows = links.map((link) => {
@@ -76,7 +83,7 @@ export function RouteMap({ list }: { list: RouteList }): JSX.Element {
           </a>
         ))}
         {[...boxes].map(([name, box]) => (
-          <Cluster key={name} name={name} box={box} unreachable={unreachable.has(name)} unused={!links.some((l) => l.source === name || l.target === name)} />
+          <Cluster key={name} name={name} box={box} unreachable={unreachable.has(name)} note={noteOf(name)} />
         ))}
         {arrows.map(
           ({ link, level, label }) =>
@@ -104,11 +111,10 @@ const Rectangle = ({ of, radius }: { of: Box; radius: number }): JSX.Element => 
   <rect x={of.x - of.width / 2} y={of.y - of.height / 2} width={of.width} height={of.height} rx={radius} />
 );
 
-function Cluster({ name, box, unreachable, unused }: { name: string; box: Box; unreachable: boolean; unused: boolean }): JSX.Element {
-  const note = unreachable ? "unreachable" : unused ? "no routes" : "";
+function Cluster({ name, box, unreachable, note }: { name: string; box: Box; unreachable: boolean; note: string }): JSX.Element {
   const twoLines = note !== "" && box.height > 40;
   return (
-    <g class={"node" + (unreachable ? " bad" : unused ? " unused" : "")}>
+    <g class={"node" + (unreachable ? " bad" : note ? " unknown" : "")}>
       <title>{note ? `${name}: ${note}` : name}</title>
       <Rectangle of={box} radius={6} />
       <text x={box.x} y={box.y - (twoLines ? 8 : 0)}>
