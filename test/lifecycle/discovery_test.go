@@ -94,15 +94,25 @@ func (w *world) followNewTopic() {
 	}
 }
 
-// selectWave adds the topic t2 to the file, and sends SIGHUP.
+// selectWave adds the topic t2 to the file, and sends SIGHUP. If an application has written to t2 on b before, the mirror
+// must take it for the topic of another team.
 func (w *world) selectWave() {
-	second := w.topics[1]
+	second, b := w.topics[1], w.sites[1]
 	if !second.unselected || w.moving() {
+		return
+	}
+	foreign := slices.ContainsFunc(second.on[b].partitions, func(p *partition) bool {
+		return slices.ContainsFunc(p.entries, func(e entry) bool { return e.origin == b })
+	})
+	if foreign && !usable(second, b) { // the operator could not follow the remedy
 		return
 	}
 	second.unselected = false
 	w.reload()
 	time.Sleep(time.Second)
+	if foreign {
+		w.checkForeignTopic(second)
+	}
 	second.removed = false
 }
 

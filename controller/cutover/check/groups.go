@@ -57,7 +57,9 @@ func RunningGroups(observed *observe.Observation) finding.Set {
 // LastKnownGroups checks that the groups skip no record on the target. It omits the delayed topics, and what only the source
 // could resolve.
 func LastKnownGroups(observed *observe.Observation, delayed map[string]bool) finding.Set {
-	moves := func(topic string) bool { return observed.Selects(topic) && !delayed[topic] && !emptied(observed, topic) }
+	moves := func(topic string) bool {
+		return observed.Selects(topic) && !delayed[topic] && !emptied(observed, topic)
+	}
 	return groupRisks(observed, moves, false, func(_ *groupsync.Group, risk *groupsync.Risk) (finding.Reason, bool) {
 		return riskWithoutSource(risk), risk.Cause != groupsync.CauseSource || risk.MaySkip
 	})
