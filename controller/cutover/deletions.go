@@ -63,8 +63,9 @@ func (d *deletions) record(ctx context.Context, manual map[string]bool) (deleted
 		return nil, err
 	}
 	uncopied := map[string][]offsets.Gap{}
+	last := d.route.Direction == route.Reverse && !both.own.keepsATopic(next)
 	for name, transition := range next {
-		transition.Deletion = &topicstate.Deletion{Manual: manual[name], Copy: contentOf(copies, transition.Target)}
+		transition.Deletion = &topicstate.Deletion{Manual: manual[name], Last: last, Copy: contentOf(copies, transition.Target)}
 		next[name] = transition
 		uncopied[name] = uncopiedEnds(workers.Of(name))
 	}
@@ -81,6 +82,17 @@ func (d *deletions) record(ctx context.Context, manual map[string]bool) (deleted
 		deleted = append(deleted, name)
 	}
 	return deleted, nil
+}
+
+// keepsATopic reports whether the reverse direction still mirrors a topic after some deletions. All its topics have a record.
+func (s *snapshot) keepsATopic(deleted map[string]topicstate.Transition) bool {
+	for name, record := range s.Records {
+		_, leaving := deleted[name]
+		if !leaving && record.Is(topicstate.Source, topicstate.Mirrored) {
+			return true
+		}
+	}
+	return false
 }
 
 // holdsRecords reports whether a worker has the last copy of some records on its disk, or is about to write them from its

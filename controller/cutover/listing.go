@@ -77,9 +77,10 @@ func (d directions) needsReverse() bool {
 		return false
 	}
 	back := d.swapped()
-	for name := range d.opposite.Records { // the forward direction may have lost its copy
+	for name, record := range d.opposite.Records { // the forward direction may have lost its copy
 		state := back.stateOf(name)
-		if state.Is(topicstate.Source, topicstate.Mirrored) || state.Is(topicstate.Target, topicstate.Retired) {
+		mayReturn := state.Is(topicstate.Source, topicstate.Deleted) && record.Deletion != nil && record.Deletion.Last
+		if state.Is(topicstate.Source, topicstate.Mirrored) || state.Is(topicstate.Target, topicstate.Retired) || mayReturn {
 			return true
 		}
 	}

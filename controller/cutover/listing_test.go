@@ -14,7 +14,8 @@ import (
 )
 
 // parseSnapshot returns a direction with some topics. A topic is a name, which the direction has assigned, or a record
-// NAME:PHASE:ACTIVE:GENERATION. A further field "back" means that the topic was failed back before its retirement.
+// NAME:PHASE:ACTIVE:GENERATION. A further field "back" means that the topic was failed back before its retirement. For a
+// deleted topic, the further field "last" is Deletion.Last.
 func parseSnapshot(direction route.Direction, topics string) *snapshot {
 	parsed := &snapshot{
 		direction:     direction,
@@ -33,7 +34,9 @@ func parseSnapshot(direction route.Direction, topics string) *snapshot {
 		generation, _ := strconv.ParseInt(fields[3], 10, 64)
 		state := topicstate.State{Phase: topicstate.Phase(fields[1]), Active: topicstate.Side(fields[2]), Generation: generation}
 		record := topicstate.Record{State: state, Target: fields[0]}
-		if state.Active == topicstate.Target {
+		if state.Phase == topicstate.Deleted {
+			record.Deletion = &topicstate.Deletion{Last: len(fields) > 4}
+		} else if state.Active == topicstate.Target {
 			record.Promotion = &topicstate.Promotion{State: state, Target: fields[0], Plan: "1", Kind: topicstate.KindPromote}
 			if state.Phase == topicstate.Mirrored || len(fields) > 4 {
 				record.Promotion.Failback = "2"
@@ -62,6 +65,9 @@ func TestUsesFollowFromTheRecords(t *testing.T) {
 		{"failover back", "x:mirrored:target:2", "x:promoted:target:3", onlyReverse},
 		{"round trip", "x x:mirrored:source:4", "x:mirrored:target:4", stopped},
 		{"removed from the reverse direction", "x:mirrored:target:2 y", "x:mirrored:source:2", route.Uses{Reverse: route.Unlisted}},
+		{"last topic deleted", "x:deleted:target:3:last y", "x:deleted:source:3:last", route.Uses{Reverse: route.Unlisted}},
+		{"last topic deleted, and added to the forward direction", "x x:mirrored:source:4", "x:deleted:source:3:last", stopped},
+		{"deleted during a round trip", "x:deleted:target:3 y y:mirrored:source:4", "x:deleted:source:3 y:mirrored:target:4", stopped},
 		{"reverse direction has lost its state", "x:mirrored:target:2", "", route.Uses{Reverse: route.Unlisted}},
 		{"forward direction has lost its state", "", "x x:mirrored:source:2", onlyReverse},
 		{"retired on the source", "", "x:retired:target:4", onlyReverse},

@@ -6,7 +6,10 @@ import "github.com/causeway-mirror/causeway/internal/route"
 type Deletion struct {
 	// Manual is true if an operator had added the topic. A later topic with that name then needs no pattern either.
 	Manual bool `json:"manual,omitempty"`
-	Copy   Copy `json:"copy"` // at the time of the deletion
+	// Last is true if the deletion has left the reverse direction without a topic. No cutover has returned the applications
+	// then, so that direction keeps running in case they create the topic again.
+	Last bool `json:"last,omitempty"`
+	Copy Copy `json:"copy"` // at the time of the deletion
 }
 
 // Copy identifies the content of the topic that the standby keeps.
