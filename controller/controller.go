@@ -100,8 +100,9 @@ func (c *Controller) Leader(ctx context.Context) (coordination.Leader, error) {
 // previous values.
 func (c *Controller) SetDiscovery(d Discovery) {
 	d.loaded = time.Now()
-	c.discovery.Store(&d)
+	previous := c.discovery.Swap(&d)
 	if term := c.term.Load(); term != nil {
+		term.Selection.recordReload(previous)
 		backoff.Wake(term.Discoverer.wake)
 	}
 }

@@ -325,6 +325,7 @@ func (d *Discoverer) newReport(
 ) *discoveryReport {
 	before := d.selection.report.Load()
 	report := &discoveryReport{
+		config:   cfg,
 		excluded: map[string]string{},
 		foreign:  map[string]bool{},
 		missing:  map[string]bool{},

@@ -18,6 +18,11 @@ type Listing struct {
 
 	// At is the time before the latest request that has succeeded. It is zero if the source has not responded in this term.
 	At time.Time
+	// Widened is true once a reload has selected a topic that already existed. A recovery point that the term has inherited
+	// does not cover that topic.
+	Widened bool
+
+	counts map[string]int32 // the response to the request of At
 }
 
 // Listing returns the latest Listing. Call it before Term.State.
@@ -48,7 +53,7 @@ func (s *Selection) recordListing(start time.Time, counts map[string]int32) {
 		return
 	}
 
-	examined := s.report.Load().listed
+	report := s.report.Load()
 	unmirrored := s.failure.Load() != nil || slices.ContainsFunc(s.Problems(), func(p selection.Problem) bool {
 		return p.Blocking && !p.Deleted
 	})
@@ -57,12 +62,12 @@ func (s *Selection) recordListing(start time.Time, counts map[string]int32) {
 	for name, count := range counts {
 		if topic, mirrored := state.Topics[name]; mirrored {
 			grown = grown || topic.Partitions < count
-		} else if examined[name] == 0 && s.WouldMirror(name) {
+		} else if s.WouldMirror(name) && !report.examined(name) {
 			unmirrored = true
 		}
 	}
 
-	next := &Listing{Listed: last.Listed, At: start}
+	next := &Listing{Listed: last.Listed, At: start, Widened: last.Widened, counts: counts}
 	if !grown {
 		next.Partitions = start
 	}
@@ -70,4 +75,21 @@ func (s *Selection) recordListing(start time.Time, counts map[string]int32) {
 		next.Topics = start
 	}
 	s.listing.Store(next)
+}
+
+// recordReload ends the proof that no further topic is selected, if the current configuration adds an existing topic to the
+// previous one. Any other reload keeps the proof, because it cannot be repeated during an outage of the source.
+func (s *Selection) recordReload(previous *Discovery) {
+	s.recording.Lock()
+	defer s.recording.Unlock()
+	next := *s.Listing()
+	state := s.cluster.State()
+	for name := range next.counts {
+		_, mirrored := state.Topics[name]
+		if !mirrored && s.WouldMirror(name) && !previous.discovers(name) {
+			next.Topics = time.Time{}
+			next.Widened = true
+		}
+	}
+	s.listing.Store(&next)
 }

@@ -42,6 +42,7 @@ type Selection struct {
 
 // discoveryReport is the result of the last discovery that could list the topics of the source cluster.
 type discoveryReport struct {
+	config   *Discovery
 	excluded map[string]string   // topic → why it is not mirrored
 	missing  map[string]bool     // mirrored topics that the source does not list
 	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
@@ -57,6 +58,11 @@ type discoveryReport struct {
 	pending error           // route.ErrComparisonPending, if a target topic is left for the next round
 
 	partial bool // see route.Activity
+}
+
+// examined reports whether the discovery has decided about a topic that its patterns select.
+func (r *discoveryReport) examined(topic string) bool {
+	return r.listed[topic] > 0 && r.config.discovers(topic)
 }
 
 // block records why a selected topic must not start.

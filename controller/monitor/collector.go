@@ -302,7 +302,7 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 	listing := term.Selection.Listing()
 	facts.Listed = listing.Listed
 	state := term.State()
-	facts.ProvenEarlier = c.point.follow(term, state, listing.Listed)
+	facts.ProvenEarlier = c.point.follow(term, state, listing)
 	if c.deps.Schemas != nil {
 		facts.Schemas = new(c.deps.Schemas.Observation(state.TopicNames()))
 	}

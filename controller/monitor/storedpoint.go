@@ -49,14 +49,17 @@ func (k *pointKeeper) begin(term *controller.Term, loaded storedPoint) {
 
 // follow returns status.Facts.ProvenEarlier for an assignment. The stored time does not cover a topic that was added later,
 // for example by a change of the configuration between two runs.
-func (k *pointKeeper) follow(term *controller.Term, assigned *coordination.State, listed status.Listed) time.Time {
+func (k *pointKeeper) follow(term *controller.Term, assigned *coordination.State, listing *controller.Listing) time.Time {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.term != term {
 		return time.Time{}
 	}
+	if listing.Widened {
+		k.inherited = time.Time{}
+	}
 	// Without a stored assignment, a term has no topics until the source responds.
-	awaitsDiscovery := k.covered == nil && len(assigned.Topics) == 0 && listed.Topics.IsZero()
+	awaitsDiscovery := k.covered == nil && len(assigned.Topics) == 0 && listing.Topics.IsZero()
 	if awaitsDiscovery || assigned == k.covered {
 		return k.inherited
 	}
