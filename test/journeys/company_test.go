@@ -344,10 +344,12 @@ func (c *company) post(url, body string) string {
 	return fmt.Sprintf("%s\n%s", response.Status, text)
 }
 
+// progressLine matches a line that depends on speed: the progress of a command, or the end of the status.
+const progressLine = `(\[\d+/\d+\] |waiting|running|Start the clients on \S+ now|process  ).*`
+
 // changingParts of the output depend on the machine, or on the order in which goroutines run.
 var changingParts = []struct{ pattern, replacement string }{
-	{`(?m)^(\[\d+/\d+\] |waiting|running|Start the clients on \S+ now).*$`, ""}, // the progress of a command
-	{`(?m)^process  .*$`, ""}, // the end of the status
+	{`(?m)^` + progressLine + `$`, ""},
 	{`(?m), [\d,]+ records?/s, .*$`, ""},
 	{`\b\d{8}-\d{6}\.\d{3}-\w+`, "ID"},
 	{`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?Z?`, "TIME"},

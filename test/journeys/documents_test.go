@@ -94,7 +94,7 @@ func sameWords(a, b string) bool { return slices.Equal(strings.Fields(a), string
 
 // terminalOutput removes the journey's own lines from the output of a step, and the lines that depend on its speed.
 func terminalOutput(output string) string {
-	ownLines := regexp.MustCompile(`(?m)^(exit code \d+|ok|job %\d+|(\[\d+/\d+\] |waiting|running|Start the clients on \S+ now|process  ).*)\n`)
+	ownLines := regexp.MustCompile(`(?m)^(exit code \d+|ok|job %\d+|` + progressLine + `)\n`)
 	host, _ := os.Hostname()
 	output = ownLines.ReplaceAllString(output, "")
 	output = regexp.MustCompile(`\b`+regexp.QuoteMeta(host)+`(-\w{6})\b`).ReplaceAllString(output, "host$1")
