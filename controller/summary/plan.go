@@ -29,11 +29,9 @@ func OfPlan(plan *cutover.Plan, outlook Outlook, c Context) *status.Summary {
 	if plan.Kind == cutover.Failover {
 		problems = c.addSource(s, plan, outlook, problems)
 	}
-	if plan.RebuildsAll() { // the operator has asked for it, and a fact lists the topics
-		problems = slices.DeleteFunc(problems, func(p problem) bool {
-			return p.Code == status.TopicRebuilt && p.label == labelWarning && p.Remedy == ""
-		})
-	}
+	problems = slices.DeleteFunc(problems, func(p problem) bool { // the operator has asked for it, and a fact lists the topics
+		return p.Code == status.TopicRebuilt && p.label == labelWarning && p.Remedy == ""
+	})
 	if plan.Unchanged && plan.Kind == cutover.Failback { // the facts have the old result, and Next has what is left to do
 		problems = without(problems, status.StrandedRecords, status.TopicRebuilt)
 	}
