@@ -30,7 +30,7 @@ type advice struct {
 	incomplete     bool // the target may lack the last records of a partition
 	rebuilt        bool // the plan rebuilds topics
 	wholeRoute     bool // the plan has the last topics of the forward direction
-	// undo is the command that ends a drill. It is empty unless the plan may be one.
+	// undo is the advice that ends a drill. It is empty unless the plan may be one.
 	undo string
 }
 
@@ -79,10 +79,12 @@ func undoOfDrill(data *planData, scope cmdline.Scope) string {
 	if !data.Accept.Covers(status.SourceReachable) || !sourceResponded || data.movesClients() {
 		return ""
 	}
+	command := "causeway cutovers undo"
 	if len(data.Skipped) > 0 { // the command must not undo an earlier wave
-		scope.Topics = slices.Sorted(maps.Keys(data.Topics))
+		command += " --topics TOPIC"
+		scope.Topics = slices.Collect(maps.Keys(data.Topics))
 	}
-	return scope.Line("cutovers undo")
+	return scope.Complete(" If this is a drill, end it with `" + command + " --route ROUTE`.")
 }
 
 // earlyAdviceFor returns Plan.StartClients. The steps after the release start the opposite direction, which takes longer than
@@ -129,10 +131,7 @@ func (a *advice) afterFailover() string {
 	if a.incomplete {
 		next += " If producers use transactions, " + a.target + " can have only a part of a transaction."
 	}
-	if a.undo != "" {
-		next += " If this is a drill, end it with `" + a.undo + "`."
-	}
-	return next
+	return next + a.undo
 }
 
 func (a *advice) afterReverse() string {

@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -8,6 +9,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/finding"
+	"github.com/causeway-mirror/causeway/controller/observe"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -18,6 +21,20 @@ func TestFailoverSaysThatItCanSplitATransaction(t *testing.T) {
 		report := p.run(Options{Kind: Failover, Accept: status.Accepted{status.RiskSourceReachable}})
 		require.Equal(t, stranded > 0, strings.Contains(report.Next, "transaction"), report.Next)
 	}
+}
+
+func TestUndoOfALargeWaveSaysThatItsCommandIsIncomplete(t *testing.T) {
+	t.Parallel()
+	data := &planData{Accept: status.Accepted{status.RiskSourceReachable}, Skipped: []string{"earlier"}}
+	data.Topics = map[string]observe.Topic{}
+	data.Partitions = []Partition{{}}
+	for i := range 250 {
+		data.Topics[fmt.Sprintf("t%03d", i)] = observe.Topic{}
+	}
+
+	advice := undoOfDrill(data, cmdline.Scope{})
+	require.Contains(t, advice, "undo --topics t000,")
+	require.Contains(t, advice, "250")
 }
 
 func TestClientsStartEarlyOnlyAfterTheReleaseOfAPromoteWithoutWarnings(t *testing.T) {

@@ -167,11 +167,10 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 			t.blocks[0].drop("ACCEPTED") // it would still say "no"
 			_ = t.flush()                // a failed write to stderr cannot be reported
 			if err = unknownEnds(knownGaps); err != nil {
-				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, "+
-					"run %s. "+
-					"If it was replaced, run `%s`",
+				scope := cmdline.Scope{Topics: topicsWithUnknownEnds(knownGaps), Route: apiClient.Route}
+				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, run %s. %s",
 					err, route.CommandLine(apiClient.Route, "cutovers retire"),
-					cmdline.Scope{Topics: topicsWithUnknownEnds(knownGaps), Route: apiClient.Route}.Line("failback --rebuild"))
+					scope.Complete("If it was replaced, run `causeway failback --rebuild --topics TOPIC --route ROUTE`"))
 			}
 			if !confirm.yes {
 				if err = confirm.ask(ctx, stderr, "Accept "+count+"?"); err != nil {

@@ -33,7 +33,8 @@ type Scope struct {
 	Given Cutover
 }
 
-// Line returns the command line for a subcommand with its arguments, such as "failback --rebuild".
+// Line returns the command line for a subcommand with its arguments, such as "failback --rebuild". If Topics can be
+// many, use Complete, which says when a command does not name all of them.
 func (s Scope) Line(subcommand string) string {
 	line := "causeway " + subcommand
 	if len(s.Topics) > 0 {
@@ -63,7 +64,8 @@ var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
 func (s Scope) Complete(text string) string {
 	namesTopics := strings.Contains(text, topicsPlaceholder) || strings.Contains(text, rebuildPlaceholder)
 	if n := len(s.names()); n > maxTopics && namesTopics {
-		text = strings.TrimSuffix(text, ".") + fmt.Sprintf(". The command names the first %d of %d topics.", maxTopics, n)
+		text = strings.TrimSuffix(text, ".") +
+			fmt.Sprintf(". The command names only the first %d of %d topics, so repeat it for the others.", maxTopics, n)
 	}
 	if len(s.names()) > 1 && oneTopicPlaceholder.MatchString(text) {
 		text = strings.TrimSuffix(text, ".") + ". If a command names only the first topic, repeat it for the others."

@@ -27,8 +27,9 @@ func retire(asked query, forward, reverse side) (Decision, error) {
 			return inReverse, nil
 		}
 		if len(returned) > 0 {
-			command := cmdline.Scope{Topics: returned.names(), Route: asked.route.Name}.Line("cutovers retire")
-			err = fmt.Errorf("%w; to retire only the topics that have moved to %s, run `%s`", err, reverse.target, command)
+			scope := cmdline.Scope{Topics: returned.names(), Route: asked.route.Name}
+			remedy := scope.Complete("run `causeway cutovers retire --topics TOPIC --route ROUTE`")
+			err = fmt.Errorf("%w; to retire only the topics that have moved to %s, %s", err, reverse.target, remedy)
 		}
 		return Decision{}, err
 	}
