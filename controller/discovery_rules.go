@@ -40,8 +40,8 @@ func (d *Discovery) skipReason(s *coordination.State, name string, target map[st
 	switch {
 	case s.Unreadable[name]:
 		return "its ideal state is unreadable"
-	case s.Excluded[name]: // the state does not record the cause
-		return "it was stopped by a rebuild, a cutover or an operator"
+	case s.Excluded[name]:
+		return selection.ReasonStopped
 	case len(d.outdated(s)) > 0:
 		return "the leader has an outdated configuration"
 	case d.NeedTarget && !onTarget:

@@ -49,6 +49,9 @@ const (
 	reasonNoMatch  = "matches no topic on the source"
 )
 
+// ReasonStopped is the result of Source.SkipReason for a topic that has left the route. The state does not record the cause.
+const ReasonStopped = "it was stopped by a rebuild, a cutover or an operator"
+
 // CollisionReason says why a topic is not mirrored if another source topic has the same target topic.
 func CollisionReason(other, target string) string {
 	return "topic " + other + " has the same target topic " + target
@@ -72,6 +75,8 @@ type Problem struct {
 	NotFound bool
 	// Deleted is true if a pattern has selected the topic, and the source no longer has it.
 	Deleted bool
+	// Stopped is true if the entry names a topic with ReasonStopped.
+	Stopped bool
 }
 
 // String returns the problem as one line.
@@ -161,7 +166,7 @@ func (c *checker) required(e Entry) {
 		c.add(Problem{Entry: e, Reason: ReasonMissing, Blocking: true, NotFound: true}, NameHint)
 	default:
 		if reason := c.SkipReason(e.Text); reason != "" {
-			c.add(Problem{Entry: e, Reason: "is not mirrored: " + reason}, nil)
+			c.add(Problem{Entry: e, Reason: "is not mirrored: " + reason, Stopped: reason == ReasonStopped}, nil)
 		}
 	}
 }
@@ -275,7 +280,8 @@ func (c *checker) setting(e Entry) {
 	if !c.exists(e.Text) {
 		c.add(Problem{Entry: e, Reason: "has no effect: the source has no such topic"}, NameHint)
 	} else if reason := c.SkipReason(e.Text); reason != "" {
-		c.add(Problem{Entry: e, Reason: "has no effect because the topic is not mirrored: " + reason}, nil)
+		stopped := reason == ReasonStopped
+		c.add(Problem{Entry: e, Reason: "has no effect because the topic is not mirrored: " + reason, Stopped: stopped}, nil)
 	}
 }
 
@@ -362,6 +368,8 @@ func (p Problem) Code() status.Code {
 		return status.SourceTopicDeleted
 	case p.Blocking:
 		return status.TopicMissing
+	case p.Stopped:
+		return status.TopicStopped
 	case p.harmless():
 		return status.TopicPatternUnmatched
 	}

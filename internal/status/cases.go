@@ -46,6 +46,7 @@ const (
 	CaseDeleted        Case = "deleted"          // a failback would delete the records
 	CaseUnlisted       Case = "unlisted"         // the records have appeared since the operator has seen the list
 	CaseExported       Case = "exported"         // the command exports the records before it starts
+	CaseKept           Case = "kept"             // follows the text of CaseExported if a failback leaves the records on the source
 	CaseMayLackRecords Case = "may_lack_records" // the partition has no lag, but its worker reports this reason
 	CaseNotRunning     Case = "not_running"      // the partition cannot start without the source
 	CaseTopicDelayed   Case = "topic_delayed"    // another fact delays the topic, which is checked again afterwards

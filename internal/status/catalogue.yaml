@@ -309,6 +309,9 @@
       --route ROUTE`. If the applications have stayed on {source}, run `causeway cutovers undo --topics TOPIC --route
       ROUTE` instead, which keeps the records of {source}.
     exported: The command saves them to {file} first.
+    kept: >-
+      If the applications have stayed on {source}, run `causeway cutovers undo --route ROUTE` in place of the failback, which
+      keeps the records of {source}.
 - code: known_gaps
   condition: known_gaps
   severity: info
@@ -745,6 +748,13 @@
   summary: a topic pattern or setting has no effect, or matches unintended topics
   remedy: >-
     Correct it or remove it, or grant Describe on the topics to the principal of the mirror.
+- code: topic_stopped
+  condition: misconfigured
+  severity: warning
+  summary: the configuration names topics that are no longer mirrored
+  remedy: >-
+    If you have removed them on purpose, also remove them from the setting that the message names. If that was a mistake, run
+    `causeway topics add TOPIC --route ROUTE`.
 - code: spill_failed
   condition: maintenance_needed
   severity: warning
@@ -1428,9 +1438,8 @@
   severity: info
   summary: a cutover cannot block late writes of a frozen worker
   remedy: >-
-    If the message names an ACL, grant it; newer brokers also accept `Alter`. If {target} does not offer WriteTxnMarkers
-    to clients, stop the workers that a cutover names before applications write there, and add `maintenance_needed:fence`
-    to `route.readiness.ignore`.
+    Cutovers still work. Grant the ACL if the message names one, or add `maintenance_needed:fence` to
+    `route.readiness.ignore`.
   ignorable: true
   in:
     cutover:
@@ -1680,8 +1689,8 @@
   severity: info
   summary: a failback to {source} would be refused
   remedy: >-
-    Resolve the cause. A failback needs the ACLs of both tables in docs/reference/acls.md on both clusters. If the mirror is
-    one-way, add `request_refused:failback` to `route.readiness.ignore`.
+    Change the setting or the permission that the message names. If the mirror is one-way, add `request_refused:failback` to
+    `route.readiness.ignore`.
   ignorable: true
   in:
     cutover:

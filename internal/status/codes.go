@@ -178,6 +178,7 @@ const (
 	RoutePaused            Code = "route_paused"
 	PartitionPaused        Code = "partition_paused"
 	TopicPatternSuspicious Code = "topic_pattern_suspicious"
+	TopicStopped           Code = "topic_stopped"
 	SpillFailed            Code = "spill_failed"
 )
 

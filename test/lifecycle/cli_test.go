@@ -1202,6 +1202,7 @@ var manualFixes = map[string]string{
 	"config_conflict":          alignConfig,
 	"topic_missing":            createTopic,
 	"topic_pattern_suspicious": createTopic,
+	"topic_stopped":            createTopic,
 	"transaction_stalled":      abortOnSource,
 	targetTransactionOpen:      abortOnStandby,
 }
