@@ -162,10 +162,13 @@ func (c *routeChecker) checkOtherFailovers(ctx context.Context, try *attempt) {
 }
 
 // checkOpposite checks that the opposite direction may mirror the topics, that its workers would start them, and that it
-// can fill holes with markers if the route preserves offsets. Other checks report an unreachable source.
+// can fill holes with markers if the route preserves offsets.
 func (c *routeChecker) checkOpposite(ctx context.Context, try *attempt) {
 	if c.stateOnTarget != "" && !status.Ignored(c.ignored(), status.StateOnSource.OfRoute("")) {
 		try.notes.Add(finding.Of(status.StateOnTarget), c.stateOnTarget)
+	}
+	if check.Unreachable(try.found) { // the plan is refused, and the following requests would fail for the same cause
+		return
 	}
 	if err := c.topology.Check(ctx, try.topics()); err != nil {
 		try.found.Add(finding.Of(status.FailbackImpossible), err.Error())

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -26,6 +27,18 @@ func concernsRecords(risk status.Risk) bool {
 // acceptsExported reports whether the command accepts the gaps with a code after it has exported them.
 func (c *cutoverCommand) acceptsExported(code status.Code) bool {
 	return c.exportFile != "" && slices.Contains(gaps.Codes(), code) && c.accept.Covers(code)
+}
+
+// exportedWarning replaces the advice to export stranded records in a warning of a dry run. An operator who has not given up
+// those records may be ending a drill, and no undo is possible after the failback.
+func (c *cutoverCommand) exportedWarning(plan *cutover.Plan, warning finding.Finding) finding.Finding {
+	warning = finding.Exported(warning, c.exportFile)
+	if plan.Kind == cutover.Failback && plan.State == planstate.Planned && !c.acceptsExported(warning.Code) {
+		texts := finding.Context{Route: c.route, Source: plan.Source, Target: plan.Target, Command: c.command()}
+		undo := texts.Fill(warning.Code.Entry().Cases[status.CaseKept], cmdline.Scope{})
+		warning.Remedy += " " + cmdline.Rewrite(undo, c.complete)
+	}
+	return warning
 }
 
 // acceptExported accepts the exported gaps whose risks are in --accept. It prints that at once, because the plan may still be

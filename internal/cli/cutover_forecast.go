@@ -30,7 +30,13 @@ func (c *cutoverCommand) dryRun(ctx context.Context, mirror *client.Client) erro
 		return err
 	}
 	// The report is printed even if the export fails, or if the cutover would be refused.
-	_, exportErr := c.exportStranded(ctx, directionOf(mirror, &forecast.Plan), &forecast.Plan)
+	mirror = directionOf(mirror, &forecast.Plan)
+	var exportErr error
+	c.exportedGaps, exportErr = c.exportStranded(ctx, mirror, &forecast.Plan)
+	if c.hasExportedAllGaps(ctx, mirror, &forecast.Plan) {
+		forecast.NoteExport(c.exportFile)
+		c.summarize(&forecast.Plan)
+	}
 	refusal := forecast.refusal(c.out, c.stderr)
 	reportErr := c.report(&forecast)
 	return errors.Join(refusal, exportErr, reportErr)
@@ -49,8 +55,8 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (c
 		return f.Acceptable && (deleted || c.acceptsExported(f.Code))
 	}
 	for i, warning := range report.Warnings {
-		if warning.Code == status.StrandedRecords && c.acceptsExported(warning.Code) {
-			report.Warnings[i] = finding.Exported(warning, c.exportFile)
+		if warning.Code == status.StrandedRecords && c.exportFile != "" {
+			report.Warnings[i] = c.exportedWarning(&plan, warning)
 		}
 	}
 	for _, blocker := range report.Blockers {

@@ -426,6 +426,28 @@ func TestFailbackAdvisesAnotherExportOnlyIfTheFileLacksRecords(t *testing.T) {
 	}
 }
 
+func TestDryRunWithAnExportAdvisesNoOtherExport(t *testing.T) {
+	t.Parallel()
+	for state, advice := range map[planstate.State]string{
+		planstate.Planned: "causeway cutovers undo",
+		planstate.Done:    "causeway gaps accept",
+	} {
+		f := &fakeCutovers{gaps: []gaps.Gap{strandedGap("orders", 42)}}
+		f.change = func(_ string, p *cutover.Plan) {
+			p.State = state
+			p.Warnings = []finding.Finding{{Condition: status.StrandedRecords.OfRoute(""), Effect: finding.Warns}}
+			p.Warnings[0].Remedy = "Save them with `causeway gaps export FILE`."
+			if state == planstate.Done {
+				p.Next = "Save the records that only a has with `causeway gaps export FILE`, and then run `causeway gaps accept`."
+			}
+		}
+		code, stdout, stderr := f.run(t, "failback --dry-run --export-stranded "+filepath.Join(t.TempDir(), "stranded.jsonl"))
+		require.Equal(t, exitOK, code, stderr)
+		require.NotContains(t, stdout, "causeway gaps export")
+		require.Contains(t, stdout, advice)
+	}
+}
+
 func TestRepeatedFailbackThatAcceptsGapsIsNotReportedAsUnchanged(t *testing.T) {
 	t.Parallel()
 	for flags, accepts := range map[string]bool{"": false, "--accept stranded_records": true} {
