@@ -157,7 +157,8 @@ func (p *probe) obstacles() []string {
 		return p.others
 	}
 	id := p.cluster.Config.Identity()
-	denial := fmt.Sprintf("%s denies %s to principal %s (see docs/reference/acls.md)", id.Cluster, human.And(p.missing), id.Principal)
+	denial := fmt.Sprintf("%s denies %s to principal %s (see docs/reference/acls.md)",
+		id.Cluster, human.And(p.missing), id.Principal)
 	return append([]string{denial}, p.others...)
 }
 
