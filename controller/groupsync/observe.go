@@ -34,7 +34,9 @@ func (s *Syncer) Observation() (status.Observation, *status.GroupTotals) {
 		return latest.observation, latest.totals
 	}
 
-	backoff.Wake(s.wake)
+	if !latest.Tolerated { // a failing round can ask for the status itself, and would repeat without a pause
+		backoff.Wake(s.wake)
+	}
 	slices.Sort(unread)
 	// The inventory reports its own new topics with the same code and subject. A promote and the alerts treat both alike.
 	incomplete := status.InventoryIncomplete.Of(status.ScopeResource, "topics",

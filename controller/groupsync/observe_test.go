@@ -70,9 +70,11 @@ func TestRoundIsNoEvidenceForALaterTopic(t *testing.T) {
 	require.Nil(t, totals)
 	require.Len(t, r.wake, 1, "the next round starts early")
 
+	<-r.wake
 	r.target.groupErrs["billing"] = kerr.NotCoordinator
 	r.round()
 	require.Equal(t, []status.Code{status.InventoryIncomplete}, r.codes(), "a tolerated failure keeps the old observation")
+	require.Empty(t, r.wake, "the retry keeps its backoff")
 
 	clear(r.target.groupErrs)
 	r.round()
