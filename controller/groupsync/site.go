@@ -228,7 +228,10 @@ func (p *plan) otherApplication() Result {
 		return Result{}
 	}
 	own := map[string]bool{}
-	for source := range p.memory.commits {
+	for source, c := range p.memory.commits {
+		if c.synced && p.isCopy(source.Topic) { // the opposite direction syncs the target's group, as between two waves
+			return Result{}
+		}
 		own[source.Topic] = true
 		own[p.topics[source.Topic].Target] = true
 	}

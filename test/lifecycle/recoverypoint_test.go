@@ -53,10 +53,12 @@ func (w *world) checkStatusPoints() {
 	}
 }
 
-// checkDryRunPoints checks the recovery points in the dry run of a promote or a failover.
+// checkDryRunPoints checks the recovery points in the dry run of a promote or a failover. If the cutover is done already, the
+// dry run is its report, which says nothing about a topic that the file has selected since.
 func (w *world) checkDryRunPoints(s selection, dryRun *plan) {
 	for _, t := range w.selected(s) {
-		if t.mirroredBy(dryRun.Direction) {
+		inReport := slices.ContainsFunc(dryRun.Topics, func(name string) bool { return modelName(name) == t.name })
+		if t.mirroredBy(dryRun.Direction) && (inReport || dryRun.State != "done") {
 			w.checkPoints("dry-run", t, dryRun.recoveryPoints(), nil)
 		}
 	}
