@@ -28,7 +28,7 @@ func (c *CatchUp) WaitCaughtUp(ctx context.Context, topic string, limit int64) (
 	if err != nil {
 		return 0, false, err
 	}
-	if promoted, err := c.onlyPromoted(ctx, topic); promoted || err != nil {
+	if promoted, err := c.onlyPromoted(ctx, term, topic); promoted || err != nil {
 		return 0, err == nil, err // the status has the stranded records
 	}
 
@@ -82,13 +82,24 @@ func (c *CatchUp) ConfirmTarget(ctx context.Context, topic string) error {
 	return c.Workers.ConfirmTargets(ctx, owners, topic)
 }
 
+// discoveryTimeout limits how long an old source that hangs delays onlyPromoted.
+const discoveryTimeout = 2 * time.Second
+
 // onlyPromoted reports whether a topic ("" means the whole route) has only promoted partitions. If it has any, their
 // stranded tails are measured again.
-func (c *CatchUp) onlyPromoted(ctx context.Context, topic string) (bool, error) {
+func (c *CatchUp) onlyPromoted(ctx context.Context, term *controller.Term, topic string) (bool, error) {
 	if !c.hasPromoted(func(p cutover.Promotion) bool { return !p.FailedBack && (topic == "" || p.Topic == topic) }) {
 		return false, nil
 	}
-	if err := c.Cutovers.Gaps().CheckSource(ctx); err != nil || topic != "" {
+	var discovering sync.WaitGroup
+	discovering.Go(func() { // the route may have a later wave that it has not discovered yet
+		ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
+		defer cancel()
+		_ = term.Discoverer.Refresh(ctx) // the old source may be switched off
+	})
+	err := c.Cutovers.Gaps().CheckSource(ctx)
+	discovering.Wait()
+	if err != nil || topic != "" {
 		return true, err
 	}
 	notPromoted := func(p *status.Partition) bool { return !p.Promoted() }
