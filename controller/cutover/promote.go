@@ -522,23 +522,22 @@ func (f *fencer) reportOffsets(ctx context.Context, try *attempt, observed *obse
 		try.data.boundRepeats(promoted, try.memory.source.usedUp())
 	}
 	try.add(check.GapsLeftBehind(observed.WithGaps(f.gaps.Known())))
-	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven})
+	measured := &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven}
+	try.add(check.IdenticalOffsets(measured))
+	try.add(check.StoredOffsets(measured)) // a producer that was left behind can also strand records in a promote
 	try.add(check.UnknownTails(promoted, try.procedure.Move.Forced))
 	return nil
 }
 
+// previewOffsets warns the applications that store offsets outside Kafka.
 func previewOffsets(_ context.Context, try *attempt) error {
 	observed := try.undelayed()
-	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: observed.IfPromoted()})
-	return nil
-}
-
-// checkOffsets warns the applications that store offsets outside Kafka.
-func checkOffsets(try *attempt, measured *gaps.Measurement) {
+	measured := &gaps.Measurement{Observation: observed, Promoted: observed.IfPromoted()}
 	try.add(check.IdenticalOffsets(measured))
-	if !try.procedure.Move.Drained {
+	if !try.procedure.Move.Drained { // otherwise the present lag will be copied
 		try.add(check.StoredOffsets(measured))
 	}
+	return nil
 }
 
 // releaser has the step "release".

@@ -558,6 +558,10 @@ func (w *world) hardDeleteVersion(t *topic) {
 		if len(latest.Schema.References) > 0 || slices.ContainsFunc(fake.Versions(), sharesID) {
 			return
 		}
+		// Such a registry still resolves the ID but lists it nowhere, so the sync cannot find it. The limits state that.
+		if _, copied := s.other.registry.fake.Load().SchemaByID(latest.ID); !copied && w.productOf(s).HardDeleteKeepsID {
+			return
+		}
 		require.NoError(w.t, fake.HardDelete(latest.Subject, latest.Version))
 		w.forked[t.name] = true
 		w.levelChanged[t] = time.Now() // the level can disappear with the last version
