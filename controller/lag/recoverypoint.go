@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -29,9 +30,15 @@ const (
 // error.
 type Source interface {
 	// LogEnds returns the log end offsets, which include the records of open transactions.
-	LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)
+	LogEnds(ctx context.Context, parts []route.Partition) (LogEnds, error)
 	// FirstRecords returns the first record of each range; see logscan.FirstRecords.
 	FirstRecords(ctx context.Context, ranges map[route.Partition]logscan.Range) (map[route.Partition]logscan.First, error)
+}
+
+// LogEnds holds the log end offsets of some partitions, and the IDs of their topics.
+type LogEnds struct {
+	Offsets  map[route.Partition]route.Offset
+	TopicIDs map[string]route.TopicID // zero if the cluster has no topic IDs
 }
 
 // NewSource returns the Source that reads a real cluster.
@@ -40,13 +47,16 @@ func NewSource(client *wire.Client) Source { return kafkaSource{client} }
 type kafkaSource struct{ client *wire.Client }
 
 // LogEnds implements Source.
-func (s kafkaSource) LogEnds(
-	ctx context.Context, parts []route.Partition,
-) (ends map[route.Partition]route.Offset, err error) {
-	if len(parts) > 0 {
-		ends, _, err = s.client.EndOffsets(ctx, parts, false)
+func (s kafkaSource) LogEnds(ctx context.Context, parts []route.Partition) (LogEnds, error) {
+	offsets, metadata, err := s.client.EndOffsets(ctx, parts, false)
+	if metadata == nil {
+		return LogEnds{}, err
 	}
-	return ends, err
+	ids := make(map[string]route.TopicID, len(metadata.Topics))
+	for name, topic := range metadata.Topics {
+		ids[name] = topic.ID
+	}
+	return LogEnds{Offsets: offsets, TopicIDs: ids}, err
 }
 
 // FirstRecords implements Source.
@@ -153,10 +163,11 @@ func (m *Monitor) listEnds(
 			h = newHistory()
 			m.histories[p.Partition] = h
 		}
-		end, listed := ends[p.Partition]
+		end, listed := ends.Offsets[p.Partition]
 		if !listed {
 			end = route.NoOffset
 		}
+		h.listedID = cmp.Or(ends.TopicIDs[p.Partition.Topic], h.listedID)
 		if h.observe(p, end, now) {
 			ranges[p.Partition] = logscan.Range{From: h.offset, To: end, SkipDeleted: p.NeverStarted}
 		}
@@ -203,6 +214,8 @@ type Progress struct {
 	Partition route.Partition
 	// Acked is the source offset before which all records are on the target, or NoOffset if it is unknown.
 	Acked route.Offset
+	// TopicID identifies the source topic to which Acked refers. It is zero if it is unknown.
+	TopicID route.TopicID
 	// NeverStarted is true if the partition has no checkpoint. Its whole log then counts as missing from the target.
 	NeverStarted bool
 	// End is the log end offset of the source according to the worker, or NoOffset.
@@ -245,6 +258,9 @@ type history struct {
 	offset   route.Offset // the progress at the latest measurement; NoOffset if unknown
 	// shrunk is true if the log has ended before offset, and the progress has not changed since then.
 	shrunk bool
+	// listedID is the topic ID of the latest listing, and offsetID that of offset. A recreated topic can outgrow its
+	// predecessor between two listings.
+	listedID, offsetID route.TopicID
 	// record is the first record at or after the offset recordFrom. recordFrom is NoOffset if no record has been read.
 	record     logscan.First
 	recordFrom route.Offset
@@ -256,8 +272,9 @@ func newHistory() *history { return &history{offset: route.NoOffset, recordFrom:
 // the listing failed. observe reports whether the record at h.offset should be read from the source.
 func (h *history) observe(progress Progress, end route.Offset, now time.Time) (read bool) {
 	if progress.Acked >= 0 || progress.NeverStarted {
-		h.shrunk = h.refersToOldLog(progress)
+		h.shrunk = h.shrunkSince(progress)
 		h.offset = max(progress.Acked, 0)
+		h.offsetID = progress.TopicID
 	}
 	h.failed = end < 0
 	if h.failed {
@@ -278,6 +295,15 @@ func (h *history) observe(progress Progress, end route.Offset, now time.Time) (r
 // refersToOldLog reports whether the progress is from before a truncation or a recreation of the source's log. New records
 // then have offsets that seem to be copied. The worker of a paused partition does not notice that.
 func (h *history) refersToOldLog(p Progress) bool {
+	id := p.TopicID
+	if p.Acked < 0 { // as in position
+		id = h.offsetID
+	}
+	return h.shrunkSince(p) || h.listedID.Differs(id)
+}
+
+// shrunkSince reports whether the log has ended before the progress.
+func (h *history) shrunkSince(p Progress) bool {
 	return h.shrunk && (p.Acked == h.offset || p.Acked < 0 && !p.NeverStarted)
 }
 

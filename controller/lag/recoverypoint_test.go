@@ -24,6 +24,7 @@ type world struct {
 
 	mu       sync.Mutex
 	log      []logscan.First // one entry per offset; Found is false for a marker
+	topicID  route.TopicID
 	down     bool
 	fetches  int
 	progress Progress
@@ -51,13 +52,14 @@ func (w *world) Progress(context.Context) []Progress {
 	return []Progress{p}
 }
 
-func (w *world) LogEnds(context.Context, []route.Partition) (map[route.Partition]route.Offset, error) {
+func (w *world) LogEnds(context.Context, []route.Partition) (LogEnds, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.down {
-		return nil, errors.New("connection refused")
+		return LogEnds{}, errors.New("connection refused")
 	}
-	return map[route.Partition]route.Offset{part: route.Offset(len(w.log))}, nil
+	offsets := map[route.Partition]route.Offset{part: route.Offset(len(w.log))}
+	return LogEnds{Offsets: offsets, TopicIDs: map[string]route.TopicID{part.Topic: w.topicID}}, nil
 }
 
 func (w *world) FirstRecords(_ context.Context, ranges map[route.Partition]logscan.Range) (map[route.Partition]logscan.First, error) {
@@ -261,6 +263,24 @@ func TestRecordsOfANewLogDoNotCountAsCopied(t *testing.T) {
 
 		w.report(Progress{Acked: 3})
 		w.after(12 * s)
+		require.WithinDuration(w.t, time.Now(), until(), MaxInterval)
+	})
+	simulate(t, "outgrown between two listings", func(w *world) {
+		until := func() time.Time { return w.monitor.RecoveryPoint(w.Progress(context.Background())[0]).CompleteUntil }
+		w.with(func() { w.topicID = route.TopicID{1} })
+		w.append(time.Now())
+		w.report(Progress{Acked: 1, TopicID: route.TopicID{1}})
+		w.after(12 * s)
+		require.NotZero(w.t, until())
+
+		w.with(func() { w.topicID = route.TopicID{2} })
+		w.after(12 * s)
+		require.Zero(w.t, until())
+
+		w.report(Progress{Acked: route.NoOffset, TopicID: route.TopicID{2}}) // the partition restarts
+		require.Zero(w.t, until())
+
+		w.report(Progress{Acked: 1, TopicID: route.TopicID{2}})
 		require.WithinDuration(w.t, time.Now(), until(), MaxInterval)
 	})
 }

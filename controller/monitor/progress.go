@@ -160,6 +160,7 @@ func (r *Progress) progressOf(ctx context.Context, term *controller.Term) []lag.
 	for p, progress := range unreported {
 		if checkpoint, ok := stored[p]; ok {
 			progress.Acked = checkpoint.SourceOffset
+			progress.TopicID = checkpoint.SourceTopicID
 		}
 		progress.NeverStarted = progress.Acked < 0 && err == nil
 	}

@@ -61,6 +61,7 @@ func (s *Snapshot) Progress(p route.Partition, owner string, reported *status.Pa
 
 	mirroring := reported.Copying && !worker.Outage() && !reported.Troubled()
 	out.Acked = reported.Acked
+	out.TopicID = reported.SourceTopicID
 	out.End = reported.SourceEnd
 	out.Halted = reported.OffsetsMayBeStale()
 	out.SourceUnreachable = worker.sourceOutage()
