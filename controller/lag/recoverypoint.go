@@ -90,6 +90,8 @@ type RecoveryPoint struct {
 	// CompleteUntil is the latest time at which the source had no such record, or the zero time if that is unknown. It is
 	// proven by a ListOffsets response, so it can be too early by one interval, but is never too late.
 	CompleteUntil time.Time
+	// Recreated is true if the source has another topic with the name of the one that the progress describes.
+	Recreated bool
 }
 
 // RecoveryPoint returns the recovery point of a partition. It does no I/O.
@@ -100,7 +102,7 @@ func (m *Monitor) RecoveryPoint(p Progress) RecoveryPoint {
 	if h == nil {
 		h = newHistory()
 	}
-	point := RecoveryPoint{Age: h.age(p)}
+	point := RecoveryPoint{Age: h.age(p), Recreated: h.recreatedSince(p)}
 	if !p.Halted && !h.refersToOldLog(p) {
 		point.CompleteUntil, _ = h.bounds(h.position(p))
 	}
@@ -295,11 +297,15 @@ func (h *history) observe(progress Progress, end route.Offset, now time.Time) (r
 // refersToOldLog reports whether the progress is from before a truncation or a recreation of the source's log. New records
 // then have offsets that seem to be copied. The worker of a paused partition does not notice that.
 func (h *history) refersToOldLog(p Progress) bool {
-	id := p.TopicID
+	return h.shrunkSince(p) || h.recreatedSince(p)
+}
+
+// recreatedSince reports whether the latest listing is of another topic than the progress.
+func (h *history) recreatedSince(p Progress) bool {
 	if p.Acked < 0 { // as in position
-		id = h.offsetID
+		return h.listedID.Differs(h.offsetID)
 	}
-	return h.shrunkSince(p) || h.listedID.Differs(id)
+	return h.listedID.Differs(p.TopicID)
 }
 
 // shrunkSince reports whether the log has ended before the progress.

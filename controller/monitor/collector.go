@@ -283,7 +283,8 @@ func (c *Collector) addOwnFacts(facts *status.Facts, known *reports.Snapshot, no
 	facts.Reports[facts.Self] = own
 	facts.Expected = own.Expected(facts.Self)
 	for i, reported := range own.Partitions {
-		c.deps.Progress.setRecoveryPoint(&facts.Expected[i], known.Progress(reported.Source(), facts.Self, reported, now))
+		progress := known.Progress(reported.Source(), facts.Self, reported, now)
+		c.deps.Progress.setRecoveryPoint(&facts.Expected[i], progress, &facts.Listed)
 	}
 }
 
@@ -351,7 +352,7 @@ func (c *Collector) addAssigned(
 			p := assigned(state, id, owner, reported != nil)
 			p.TargetTopic = target
 			progress := known.Progress(id, p.Worker, reported, now)
-			c.deps.Progress.setRecoveryPoint(&p, progress)
+			c.deps.Progress.setRecoveryPoint(&p, progress, &facts.Listed)
 
 			if !progress.CaughtUp { // otherwise the report is current, and shows that the partition is being copied
 				sample, measured := term.Lag.Table().Latest(id)

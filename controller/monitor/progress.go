@@ -87,9 +87,13 @@ func (r *Progress) listTopics(ctx context.Context, interval time.Duration) {
 	}
 }
 
-// setRecoveryPoint sets RecoveryPointSeconds and CompleteUntil of a partition.
-func (r *Progress) setRecoveryPoint(p *status.Expected, progress lag.Progress) {
+// setRecoveryPoint sets RecoveryPointSeconds and CompleteUntil of a partition. A recreated topic also ends the proof that no
+// topic was left out: the route's recovery point omits a deleted topic, and the list of topics has only names.
+func (r *Progress) setRecoveryPoint(p *status.Expected, progress lag.Progress, listed *status.Listed) {
 	point := r.recovery.RecoveryPoint(progress)
+	if point.Recreated {
+		listed.Topics = time.Time{}
+	}
 	p.CompleteUntil = point.CompleteUntil
 	p.RecoveryPointSeconds = -1
 	if point.Age != lag.Unknown {
