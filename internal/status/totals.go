@@ -72,11 +72,16 @@ func Sum(parts Partitions) Totals {
 		}
 	}
 	if !hasLag || lagUnknown {
-		totals.LagRecords = -1
-		totals.LagSeconds = cmp.Or(totals.LagSeconds, -1)
+		totals.clearLag()
 	}
 	if !hasPoint || pointUnknown {
 		totals.RecoveryPointSeconds = -1
 	}
 	return totals
+}
+
+// clearLag makes the lag unknown. A time above 0 stays, because it was measured for one of the partitions.
+func (t *Totals) clearLag() {
+	t.LagRecords = -1
+	t.LagSeconds = cmp.Or(t.LagSeconds, -1)
 }

@@ -141,6 +141,9 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	withdrawFailoverAdvice(r.Conditions, commands)
 	facts.clearUnassessed(r.Conditions, causes, assessed)
 	r.Totals = Sum(result.Partitions)
+	if Has(all, DiscoveryFailed) || Has(all, TopicsUnknown) { // the sum omits the topics and partitions that are new
+		r.clearLag()
+	}
 	r.Topics = result.Partitions.topicCount()
 	r.Groups = facts.GroupTotals
 	r.NotCovered = facts.Comparison.NotCovered

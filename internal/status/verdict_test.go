@@ -355,6 +355,28 @@ func TestStateAndLagOfARouteFollowItsPartitions(t *testing.T) {
 	}
 }
 
+func TestTheLagOfARouteIsUnknownWhileItsTopicsAreNotListed(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*Facts){
+		"discovery fails": func(f *Facts) { f.Topics.Conditions = []Condition{DiscoveryFailed.OfRoute("")} },
+		"no listing":      func(f *Facts) { f.Topics = Observation{} },
+		"only the workers reach the source": func(f *Facts) {
+			f.Source.Conditions = []Condition{SourceUnreachable.OfRoute("")}
+			f.Topics.Conditions = []Condition{DiscoveryFailed.OfRoute("")}
+		},
+	} {
+		f := goodFacts()
+		change(f)
+		got := Evaluate(f, now)
+		if got.Route.LagRecords != -1 || got.Route.LagSeconds != -1 {
+			t.Errorf("%s: the route has a lag of %d records and %v s", name, got.Route.LagRecords, got.Route.LagSeconds)
+		}
+		if lag := Sum(got.Partitions).LagRecords; lag != 0 {
+			t.Errorf("%s: the known partitions have a lag of %d records", name, lag)
+		}
+	}
+}
+
 func TestTheRecoveryPointOfARouteIsTheWorstOne(t *testing.T) {
 	t.Parallel()
 	f := goodFacts()
