@@ -32,6 +32,9 @@ func (w *world) placeNewTopic(s *site) bool {
 		return false
 	case future.on[s.other].exists():
 		return future.active == a && !w.hasMoved()
+	case s != a && w.racing && slices.Contains([]string{promote, reverse, failover}, w.pending.requested) && !w.hasMoved():
+		// The move begins when the command lists the topics of b. The topic is mirrored back if that listing has missed it.
+		future.place(s, forward, retired)
 	case s == a || !w.hasMoved():
 		future.place(a, forward, mirroring)
 		future.known = s != a
