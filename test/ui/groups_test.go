@@ -45,7 +45,7 @@ func (f *fakeGroups) Status() (*groupsync.Status, error) {
 			group("billing", exact, 2*time.Second),
 			group("fraud-detection", groupsync.Result{
 				State: groupsync.Failed, Problem: groupsync.Unauthorized,
-				Reason: "GROUP_AUTHORIZATION_FAILED: target cluster dca1 denies Read on group fraud-detection to principal User:mirror",
+				Reason: "GROUP_AUTHORIZATION_FAILED: target cluster dca1 denies Read on group fraud-detection to principal User:mirror; grant this ACL",
 			}, 95*time.Second),
 			group("shipping", shipping, 3*time.Hour),
 		},

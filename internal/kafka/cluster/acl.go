@@ -97,8 +97,7 @@ type AuthorizationError struct {
 	Err error // contains the Kafka error code
 }
 
-// Error names the Kafka error code, the cluster, the principal, the operation and the resource. It has no remedy,
-// because only the caller knows whether the ACL is optional.
+// Error names the Kafka error code, the cluster, the principal, the operation and the resource.
 func (e *AuthorizationError) Error() string {
 	text := e.Denial(e.ACL)
 	if code, ok := errclass.Code(e.Err); ok {
@@ -107,7 +106,7 @@ func (e *AuthorizationError) Error() string {
 	if topic, ok := errors.AsType[*sarama.TopicError](e.Err); ok && topic.ErrMsg != nil {
 		text += " (broker message: " + *topic.ErrMsg + ")"
 	}
-	return text
+	return text + "; grant this ACL"
 }
 
 // Unwrap returns the broker's error.
