@@ -94,9 +94,12 @@ func TestTargetOutageLongerThanSourceRetention(t *testing.T) {
 		}
 		written += records
 	}
+	for _, m := range mirrors { // before the first record, which the source could delete during a slow start
+		m.Start()
+		m.API().AwaitCaughtUp(m.topic)
+	}
 	write(1000)
 	for _, m := range mirrors {
-		m.Start()
 		m.API().AwaitCaughtUp(m.topic)
 	}
 	require.NoError(t, dst.Broker(0).Kill())
