@@ -61,6 +61,7 @@ type Records interface {
 	Added(ctx context.Context)
 	Delete(ctx context.Context, manual map[string]bool) (deleted []string, err error)
 	Deleted(ctx context.Context) (map[string]route.DeletedTopic, error)
+	FormerlyManual() map[string]bool
 	Resuming() map[string]bool
 	RetiredByOpposite(topics []string) []string
 }
@@ -92,6 +93,9 @@ func (noRecords) Delete(context.Context, map[string]bool) ([]string, error) { re
 func (noRecords) Deleted(context.Context) (none map[string]route.DeletedTopic, _ error) {
 	return none, nil
 }
+
+// FormerlyManual implements Records.
+func (noRecords) FormerlyManual() map[string]bool { return nil }
 
 // Resuming implements Records.
 func (noRecords) Resuming() map[string]bool { return nil }

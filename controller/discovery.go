@@ -220,12 +220,13 @@ func (d *Discoverer) followSource(ctx context.Context, cfg *Discovery) error {
 	state := d.cluster.State()
 	report := d.newReport(ctx, cfg, state, source, leaving)
 	report.deleted = deleted
+	manual := d.records.FormerlyManual()
 	var found []coordination.Topic
 	errs := []error{dropErr}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		if topic, ok := state.Topics[name]; ok {
 			errs = append(errs, d.expand(ctx, topic, source[name]), d.recordReturned(ctx, report, topic))
-		} else if deleted[name].Manual && cfg.resumesManual(state, name) {
+		} else if manual[name] && cfg.resumesManual(state, name) {
 			found = append(found, coordination.Topic{Name: name, Partitions: source[name], Origin: coordination.OriginManual})
 		} else if reason := cfg.skipReason(state, name, target, report.sources[name]); reason != "" {
 			report.excluded[name] = reason

@@ -118,7 +118,11 @@ func (a admission) record(ctx context.Context, topics []string) error {
 		if err != nil {
 			return fmt.Errorf("%w: topic %s: %w", route.ErrInvalid, name, err)
 		}
-		own[name] = topicstate.Transition{State: next, Target: a.targetName(name)}
+		transition := topicstate.Transition{State: next, Target: a.targetName(name)}
+		if both.wasManual(name) { // no pattern would find the topic again if the caller fails to assign it
+			transition.Deletion = &topicstate.Deletion{Manual: true}
+		}
+		own[name] = transition
 		if next != state {
 			copies[a.targetName(name)] = topicstate.Transition{State: next.Flipped(), Target: name}
 		}

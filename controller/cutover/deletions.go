@@ -245,6 +245,13 @@ func (d *deletions) conditions() (all []status.Condition) {
 	return all
 }
 
+// wasManual reports whether an operator had added a topic that the source has deleted, and may have created again. Only the own
+// record counts, because the state on the other cluster must not add a topic that the file does not select.
+func (d directions) wasManual(name string) bool {
+	deletion := d.own.Records[name].Deletion
+	return deletion != nil && deletion.Manual && d.stateOf(name).Active == topicstate.Source
+}
+
 // deletedOn returns the topics that one of the clusters has deleted while it was active, by their names on the source.
 func (d directions) deletedOn(active topicstate.Side) map[string]*topicstate.Deletion {
 	all := map[string]*topicstate.Deletion{}

@@ -519,14 +519,29 @@ func (m *Manager) Deleted(ctx context.Context) (map[string]route.DeletedTopic, e
 	}
 	both := current.pair.directions()
 	all := map[string]route.DeletedTopic{}
-	for name, deletion := range both.deletedOn(topicstate.Source) {
-		// The state on the other cluster must not add a topic that the file does not select.
-		all[name] = route.DeletedTopic{Manual: deletion.Manual && both.own.Records[name].Deletion != nil}
+	for name := range both.deletedOn(topicstate.Source) {
+		all[name] = route.DeletedTopic{}
 	}
 	for name := range both.deletedOn(topicstate.Target) {
 		all[name] = route.DeletedTopic{OnTarget: true}
 	}
 	return all, nil
+}
+
+// FormerlyManual returns the topics that an operator had added before the source deleted them. It does no I/O.
+func (m *Manager) FormerlyManual() map[string]bool {
+	current := m.loaded()
+	if current == nil {
+		return nil
+	}
+	both := current.pair.directions()
+	manual := map[string]bool{}
+	for name := range both.own.Records {
+		if both.wasManual(name) {
+			manual[name] = true
+		}
+	}
+	return manual
 }
 
 // Added lists the direction in the status of the route, after it has got new topics. The leader repeats that after an error.

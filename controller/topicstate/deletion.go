@@ -4,7 +4,8 @@ import "github.com/causeway-mirror/causeway/internal/route"
 
 // Deletion describes a topic that the active cluster has deleted.
 type Deletion struct {
-	// Manual is true if an operator had added the topic. A later topic with that name then needs no pattern either.
+	// Manual is true if an operator had added the topic. A later topic with that name then needs no pattern either. The
+	// record of that topic keeps this field, because it is stored before the topic is assigned.
 	Manual bool `json:"manual,omitempty"`
 	// Last is true if the deletion has left the reverse direction without a topic. No cutover has returned the applications
 	// then, so that direction keeps running in case they create the topic again.

@@ -16,7 +16,7 @@ type Record struct {
 	Promotion *Promotion         `json:"promotion,omitempty"` // only while the target is the active cluster
 	Returned  *boundary.Returned `json:"returned,omitempty"`
 	Rebuild   *Rebuild           `json:"rebuild,omitempty"`
-	Deletion  *Deletion          `json:"deletion,omitempty"` // only in the phase Deleted
+	Deletion  *Deletion          `json:"deletion,omitempty"` // in the phase Deleted; see Deletion.Manual
 }
 
 // Table is an immutable copy of a direction's records. The maps are by source topic.
@@ -55,7 +55,7 @@ func NewTable(records map[string]Record) *Table {
 type Transition struct {
 	State
 	Target   string    // the name of the topic on the target
-	Deletion *Deletion // only for the event Delete
+	Deletion *Deletion // see Record.Deletion
 }
 
 // Copies returns transitions for the opposite direction's copy of the records, by target topic.

@@ -90,5 +90,4 @@ type ReverseState struct {
 // DeletedTopic describes a source topic of a direction that was deleted on its active cluster.
 type DeletedTopic struct {
 	OnTarget bool // the target was the active cluster, so the source has the copy
-	Manual   bool // an operator had added the topic to this direction
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -160,6 +161,38 @@ func TestNewTopicWaitsUntilTheProcessesAgreeOnItsName(t *testing.T) {
 		leader.rewrite(w)
 		w.b.AwaitValues("late", values)
 		require.NotContains(t, w.b.topics(), "prod.late")
+	})
+}
+
+// Regression test: discovery stored that the topic had returned, did not assign it, and then forgot that an operator had added
+// it. A leader change between those two writes had the same effect.
+func TestRecreatedManualTopicReturnsAlthoughItsAssignmentIsDelayed(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
+		w.topics = "include: [orders]"
+		w.a.create("orders", 1)
+		w.a.create("manual", 1)
+		leader := w.run()
+		leader.caughtUp()
+		leader.succeed("topics", "add", "manual")
+		values := w.a.produce("manual", 2)
+		leader.caughtUp()
+		_, err := w.a.Admin.DeleteTopic(t.Context(), "manual")
+		require.NoError(t, err)
+		leader.awaitVerdict(leader.Route, func(s *api.Status) bool { return s.Route.Topics == 1 })
+
+		follower := w.run()
+		follower.awaitProbe("/startupz")
+		w.topics += ", rules: [{match: unused, rename: other}]"
+		follower.rewrite(w)
+		leader.awaitCondition(status.ConfigurationDiffers, true)
+		w.a.create("manual", 1)
+		w.a.Reconnect()
+		values = append(values, w.a.produce("manual", 2)...)
+		_ = leader.wait("manual") // runs a discovery
+
+		leader.rewrite(w)
+		w.b.AwaitValues("manual", values)
 	})
 }
 
