@@ -249,6 +249,17 @@ func exemptions() []exemption {
 			},
 		},
 		{
+			name:    "filtered-by-a-reset",
+			classes: skipClasses,
+			scope:   "the records that were written on b, and that the filter has dropped when a reset copied them to b again",
+			limit:   "concepts/limits.md#failbacks",
+			applies: func(w *world, f flaw) bool {
+				a := w.sites[0]
+				filtered := f.record != nil && f.record.origin != a && w.filters(f.record)
+				return filtered && f.topic.active == a && f.topic.had("reset")
+			},
+		},
+		{
 			name:    "repeats-after-a-wrong-write",
 			classes: "ready-but-group-repeats",
 			scope:   "a topic to which an application has written on the wrong cluster",
