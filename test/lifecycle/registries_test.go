@@ -386,6 +386,11 @@ func (w *world) checkLostRegistry() {
 	if w.over() || active == nil || !active.registry.hasPlaceholder() {
 		return
 	}
+	// After a round trip, the mirror only reads the registry of a, as it did before the first cutover.
+	usesReverse := slices.ContainsFunc(w.topics, func(t *topic) bool { return t.route == backward })
+	if active == w.sites[0] && !usesReverse {
+		return
+	}
 
 	w.emptyRegistry(active)
 	time.Sleep(settleTime)
