@@ -3,10 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/IBM/sarama"
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -173,7 +175,9 @@ func (c *Client) runInSession(ctx context.Context, s *session, call func(*sessio
 // connections.
 func stale(err error) bool {
 	class := errclass.Of(err)
-	return class == errclass.Unreachable || class == errclass.Authentication
+	// sarama keeps a connection whose ApiVersions request has timed out. The late response then fails every other request.
+	_, outOfStep := errors.AsType[sarama.PacketDecodingError](err)
+	return class == errclass.Unreachable || class == errclass.Authentication || outOfStep
 }
 
 // session returns the current session, or opens one. fresh is true if the session was just opened.

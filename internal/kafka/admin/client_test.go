@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/IBM/sarama"
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -441,4 +442,20 @@ func TestCallWithAnEndedContextSendsNothing(t *testing.T) {
 		_, err = do(ended, client, "count", count)
 		require.ErrorIs(t, err, context.Canceled)
 	}
+}
+
+// Regression test: after a broker was frozen while sarama connected, every later request to it failed.
+func TestConnectionWithUnexpectedResponsesIsReplaced(t *testing.T) {
+	t.Parallel()
+	_, client := newCluster(t, nil)
+	outOfStep, err := do(t.Context(), client, "connect", func(s *session) (*session, error) { return s, nil })
+	require.NoError(t, err)
+
+	_, err = do(t.Context(), client, "describe", func(s *session) (bool, error) {
+		if s == outOfStep {
+			return false, sarama.PacketDecodingError{Info: "correlation ID didn't match"}
+		}
+		return true, nil
+	})
+	require.NoError(t, err)
 }
