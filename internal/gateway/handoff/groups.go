@@ -32,6 +32,8 @@ type member struct {
 	// A KIP-848 member lists its partitions only when they change.
 	ownershipKnown, ownsPartitions bool
 	assigned                       []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic // see Described
+	// mayLackAssignment is set from a heartbeat in a hold until the coordinator has described the member again.
+	mayLackAssignment bool
 }
 
 // memberTimeout is how long a member without heartbeats is listed. It is the default session timeout.
@@ -163,8 +165,10 @@ func (m *member) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, plan
 	// After a canceled switch, the coordinator does not send the assignment again, because it has never revoked the
 	// partitions. The empty assignment may have come over another connection, and the member may have acknowledged it
 	// there. Every report of no partitions is therefore checked, and so is a connection's first heartbeat that lists
-	// nothing.
-	mayLackAssignment := plan == "" && (m.emptied != "" || req.Topics != nil && ownsNothing)
+	// nothing. The hold may end before the response to this heartbeat arrives.
+	if plan != "" || req.Topics != nil && ownsNothing && req.MemberEpoch > 0 {
+		m.mayLackAssignment = true
+	}
 	switch {
 	case m.released:
 		return Decision{Leave: &kmsg.ConsumerGroupHeartbeatRequest{
@@ -174,7 +178,7 @@ func (m *member) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, plan
 			MemberEpoch:            -1,
 			RebalanceTimeoutMillis: -1,
 		}}
-	case req.MemberEpoch > 0 && (mayLackAssignment || !m.ownershipKnown):
+	case req.MemberEpoch > 0 && (plan == "" && m.mayLackAssignment || !m.ownershipKnown):
 		return Decision{Describe: &kmsg.ConsumerGroupDescribeRequest{Groups: []string{req.Group}}}
 	}
 	return Decision{}
@@ -189,6 +193,7 @@ func (g Groups) Described(resp *kmsg.ConsumerGroupDescribeResponse) {
 			if m == nil || m.id != described.MemberID {
 				continue
 			}
+			m.mayLackAssignment = false
 			for _, t := range described.Assignment.TopicPartitions {
 				m.assigned = append(m.assigned, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{
 					TopicID:    t.TopicID,
@@ -257,6 +262,7 @@ func (g Groups) Observe(req kmsg.Request, resp kmsg.Response, plan string, now t
 func (m *member) assign(resp *kmsg.ConsumerGroupHeartbeatResponse, plan string) {
 	m.emptied = plan
 	if plan != "" {
+		m.mayLackAssignment = true
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 		resp.HeartbeatIntervalMillis = handoffHeartbeatMillis
 	} else if resp.Assignment == nil && len(m.assigned) > 0 {

@@ -8,20 +8,52 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// librdkafka closes a connection whose heartbeat is held. After a canceled switch, its next connection has seen neither the
-// empty assignment nor the acknowledgment.
-func TestMemberGetsItsAssignmentOnANewConnection(t *testing.T) {
-	groups, req := Groups{}, &kmsg.ConsumerGroupHeartbeatRequest{Group: "billing", MemberID: "member", MemberEpoch: 3}
-	require.NotNil(t, groups.Decide(req, "").Describe)
-	described := kmsg.ConsumerGroupDescribeResponseGroupMember{MemberID: "member"}
-	described.Assignment.TopicPartitions = []kmsg.AssignmentTopicPartition{{Partitions: []int32{4}}}
-	groups.Described(&kmsg.ConsumerGroupDescribeResponse{Groups: []kmsg.ConsumerGroupDescribeResponseGroup{
-		{Group: "billing", Members: []kmsg.ConsumerGroupDescribeResponseGroupMember{described}},
-	}})
+// heartbeat sends the heartbeat of a KIP-848 member to a coordinator that has assigned partition 4 to it, and returns the
+// response. The plans are those that hold the clients when the request and the response pass the gateway.
+func heartbeat(groups Groups, owned []kmsg.ConsumerGroupHeartbeatRequestTopic, before, after string) kmsg.ConsumerGroupHeartbeatResponse {
+	req := &kmsg.ConsumerGroupHeartbeatRequest{Group: "billing", MemberID: "member", MemberEpoch: 3, Topics: owned}
+	if groups.Decide(req, before).Describe != nil {
+		described := kmsg.ConsumerGroupDescribeResponseGroupMember{MemberID: "member"}
+		described.Assignment.TopicPartitions = []kmsg.AssignmentTopicPartition{{Partitions: []int32{4}}}
+		groups.Described(&kmsg.ConsumerGroupDescribeResponse{Groups: []kmsg.ConsumerGroupDescribeResponseGroup{
+			{Group: "billing", Members: []kmsg.ConsumerGroupDescribeResponseGroupMember{described}},
+		}})
+	}
 	var resp kmsg.ConsumerGroupHeartbeatResponse
-	groups.Observe(req, &resp, "", time.Now())
-	require.Equal(t, []int32{4}, resp.Assignment.Topics[0].Partitions)
-	require.Zero(t, groups.Decide(req, ""), "later heartbeats are only forwarded")
+	groups.Observe(req, &resp, after, time.Now())
+	return resp
+}
+
+// A member that has revoked its partitions for a switch consumes nothing until it gets its assignment again. librdkafka
+// closes a connection whose heartbeat is held, so its next connection may not have seen the empty assignment.
+func TestMemberGetsItsAssignmentAfterACanceledSwitch(t *testing.T) {
+	nothing := []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	for name, earlier := range map[string]func(Groups){
+		"new connection": func(Groups) {},
+		"hold ends between two heartbeats": func(groups Groups) {
+			heartbeat(groups, nil, "plan", "plan")
+		},
+		"hold begins during a heartbeat": func(groups Groups) {
+			heartbeat(groups, nil, "", "plan")
+		},
+		"hold ends during a heartbeat": func(groups Groups) {
+			heartbeat(groups, nil, "plan", "plan")
+			heartbeat(groups, nil, "plan", "")
+		},
+		"hold ends during the first heartbeat of a connection": func(groups Groups) {
+			heartbeat(groups, nothing, "plan", "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			groups := Groups{}
+			earlier(groups)
+
+			assignment := heartbeat(groups, nil, "", "").Assignment
+			require.NotNil(t, assignment)
+			require.Equal(t, []int32{4}, assignment.Topics[0].Partitions)
+			require.Nil(t, heartbeat(groups, nil, "", "").Assignment, "later heartbeats are only forwarded")
+		})
+	}
 }
 
 // Regression test: sarama's JoinGroup request came over a new connection, without a heartbeat before it. The gateway did
