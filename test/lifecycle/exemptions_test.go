@@ -213,6 +213,14 @@ func exemptions() []exemption {
 			limit:   "concepts/limits.md#identical-offsets",
 			applies: func(w *world, f flaw) bool { return w.offsetsMayDiffer(f.topic) },
 		},
+		{
+			name:    "lost-source-registry",
+			classes: "lost-registry-not-reported",
+			scope:   "the IDs that the emptied registry of a assigns, while no topic is in the reverse direction",
+			report:  "the route is not ready because of wrong_source_registry",
+			limit:   "concepts/limits.md#schema-registries",
+			applies: func(w *world, f flaw) bool { return w.reportsLostSourceRegistry(f.site) },
+		},
 
 		// The product reports nothing.
 		{

@@ -20,6 +20,7 @@ const (
 	schemaDiffers        = "schema_differs"
 	idsNotReserved       = "schema_ids_not_reserved"
 	registryLacksSchemas = "registry_lacks_schemas"
+	wrongSourceRegistry  = "wrong_source_registry"
 )
 
 // meaningOf returns what a deserializer reads with a schema: its text and those of its references, in any formatting.
@@ -386,11 +387,6 @@ func (w *world) checkLostRegistry() {
 	if w.over() || active == nil || !active.registry.hasPlaceholder() {
 		return
 	}
-	// After a round trip, the mirror only reads the registry of a, as it did before the first cutover.
-	usesReverse := slices.ContainsFunc(w.topics, func(t *topic) bool { return t.route == backward })
-	if active == w.sites[0] && !usesReverse {
-		return
-	}
 
 	w.emptyRegistry(active)
 	time.Sleep(settleTime)
@@ -400,7 +396,20 @@ func (w *world) checkLostRegistry() {
 		reported = reported || slices.ContainsFunc(route.conditions, func(c condition) bool { return c.Code == registryLacksSchemas })
 	}
 	if !reported {
-		w.violate(14, "lost-registry-not-reported", nil, "%s", verdict)
+		// That condition comes with a new range of IDs. Without one, the registry would only repeat its IDs.
+		w.violateAt(14, "lost-registry-not-reported", flaw{site: active}, "%s", verdict)
+		return
 	}
 	w.useRegistries()
+}
+
+// reportsLostSourceRegistry reports whether the mirror only reads the registry of a site, as it does before the first
+// cutover, and whether the route is not ready because of that registry.
+func (w *world) reportsLostSourceRegistry(s *site) bool {
+	usesReverse := slices.ContainsFunc(w.topics, func(t *topic) bool { return t.route == backward })
+	if s != w.sites[0] || usesReverse {
+		return false
+	}
+	route := w.status().routes[forward]
+	return route != nil && route.failover == notReady && slices.Contains(route.limits, wrongSourceRegistry)
 }
