@@ -86,21 +86,26 @@ func (c *CatchUp) ConfirmTarget(ctx context.Context, topic string) error {
 const discoveryTimeout = 2 * time.Second
 
 // onlyPromoted reports whether a topic ("" means the whole route) has only promoted partitions. If it has any, their
-// stranded tails are measured again.
+// stranded tails are measured again. For the whole route, it also needs evidence that the source has no later wave.
 func (c *CatchUp) onlyPromoted(ctx context.Context, term *controller.Term, topic string) (bool, error) {
 	if !c.hasPromoted(func(p cutover.Promotion) bool { return !p.FailedBack && (topic == "" || p.Topic == topic) }) {
 		return false, nil
 	}
 	var discovering sync.WaitGroup
-	discovering.Go(func() { // the route may have a later wave that it has not discovered yet
+	var discoveryErr error
+	discovering.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 		defer cancel()
-		_ = term.Discoverer.Refresh(ctx) // the old source may be switched off
+		discoveryErr = term.Discoverer.Refresh(ctx)
 	})
 	err := c.Cutovers.Gaps().CheckSource(ctx)
 	discovering.Wait()
 	if err != nil || topic != "" {
 		return true, err
+	}
+	// After the retirement of all its topics, the old source may be switched off.
+	if discoveryErr != nil && c.hasPromoted(func(p cutover.Promotion) bool { return !p.FailedBack && p.Retired.IsZero() }) {
+		return false, nil
 	}
 	notPromoted := func(p *status.Partition) bool { return !p.Promoted() }
 	return !slices.ContainsFunc(c.Collector.Status().Partitions, notPromoted), nil
