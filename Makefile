@@ -44,7 +44,7 @@ ui-check: $(UI)/node_modules ## check the web UI sources against openapi.yaml, a
 
 screenshots: $(UI)/node_modules ## save every view of the web UI in bin/screenshots, and update docs/images (needs chromium)
 	chromium --version
-	CAUSEWAY_PICTURES=$(CURDIR)/bin/screenshots CAUSEWAY_CHECKS=screenshot $(GO) test -vet=off -count=1 -p 1 -run InBrowser ./test/ui ./test/walkthrough
+	CAUSEWAY_PICTURES=$(CURDIR)/bin/screenshots CAUSEWAY_CHECKS=screenshot $(GO) test -vet=off -count=1 -p 1 -run InBrowser ./test/real/ui ./test/real/walkthrough
 	cp $(patsubst docs/images/%,bin/screenshots/%,$(wildcard docs/images/*.png)) docs/images
 
 $(UI)/node_modules: $(UI)/package-lock.json
@@ -74,7 +74,7 @@ test-long: kafka-if-possible ## run the tests of all tiers at full length
 # The same seed gives the same fault schedule, but the exact timing depends on the machine.
 chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), with CHAOS_BACKEND (zookeeper or kafka) and optional CHAOS_SEED and CHAOS_OFFSETS=1; logs go to bin/chaos
 	@mkdir -p bin/chaos
-	CHAOS_FOR=$(CHAOS_FOR) CHAOS_BACKEND=$(CHAOS_BACKEND) $(GO) test -run '^TestChaos' -v -count=1 -timeout 24h -artifacts -outputdir $(CURDIR)/bin/chaos ./test/chaos
+	CHAOS_FOR=$(CHAOS_FOR) CHAOS_BACKEND=$(CHAOS_BACKEND) $(GO) test -run '^TestChaos' -v -count=1 -timeout 24h -artifacts -outputdir $(CURDIR)/bin/chaos ./test/nightly/chaos
 
 kafka: ## download the Kafka, Helix and application jars (Maven Central) and librdkafka (PyPI) for tests into CAUSEWAY_KAFKA_HOME (default: user cache)
 	$(GO) run ./test/cmd/kafkalibs
@@ -93,13 +93,13 @@ fmt: $(LINT) ## format all Go files
 	$(LINT) fmt
 
 # Build the linter once, because `go tool` would relink it on every run.
-$(LINT): test/tools/go.mod test/tools/go.sum
-	cd test/tools && $(GO) build -trimpath -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+$(LINT): test/cmd/tools/go.mod test/cmd/tools/go.sum
+	cd test/cmd/tools && $(GO) build -trimpath -o $(CURDIR)/$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 # govulncheck also checks the standard library of the installed Go. GOVULNCHECK_FLAGS='-db file:///DIR' names a copy of
 # its database.
 vulnerabilities: ## check the programs and the web UI for dependencies with known vulnerabilities (needs npm and the internet)
-	CGO_ENABLED=0 $(GO) -C test/tools/govulncheck tool govulncheck -C $(CURDIR) $(GOVULNCHECK_FLAGS) ./cmd/...
+	CGO_ENABLED=0 $(GO) -C test/cmd/tools/govulncheck tool govulncheck -C $(CURDIR) $(GOVULNCHECK_FLAGS) ./cmd/...
 	cd $(UI) && npm audit --omit=dev
 
 race: ## run the quick tests, which include client switches, with the race detector
@@ -152,7 +152,7 @@ image: ## build the container image causeway:VERSION (needs docker)
 image-buildah: build notices ## build the same image from bin/ and this machine's CA certificates, without pulling any image
 	$(BUILDAH) build --format docker --pull-never --build-context programs=bin --build-context certificates=$(CERTIFICATES) $(IMAGE_ARGS) .
 
-kubernetes: ## install Kubernetes, etcd and Helm for test/kubernetes from conda-forge (needs micromamba)
+kubernetes: ## install Kubernetes, etcd and Helm for test/nightly/kubernetes from conda-forge (needs micromamba)
 	[ -x $(CAUSEWAY_KUBERNETES_HOME)/bin/kube-apiserver ] || micromamba create -q -y -p $(CAUSEWAY_KUBERNETES_HOME) --override-channels -c conda-forge \
 		kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-node=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16
 

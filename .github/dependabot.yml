@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: ["/", "/test/chart", "/test/switchtest/kafkago", "/test/tools", "/test/tools/govulncheck"]
+    directories: ["/", "/test/real/chart", "/test/kit/switchtest/kafkago", "/test/cmd/tools", "/test/cmd/tools/govulncheck"]
     schedule: {interval: weekly}
     groups:
       go: {update-types: [minor, patch]}

@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // ConfigForTests returns DefaultConfig with typical values for the fields that come from the configuration file.

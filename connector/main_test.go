@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 func TestMain(m *testing.M) {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestUnsupportedKafkaVersionIsNamedAsTheReason(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // Regression test: an outage of the source or the target must mark the route as degraded within a few seconds.

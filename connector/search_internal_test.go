@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
 )
 
 // Regression test: a search for the resume offset must stop when its partition goes offline. The search can read a

@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // saveStore calls save in place of Save, once it is set.

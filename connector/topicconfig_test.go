@@ -21,8 +21,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // configFixture is a source and a target cluster in memory, and a connector that compares their configs often.

@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/state/backup"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
 )
 
 // termWithTopic returns the leader's Term for a cluster that mirrors one topic. The periodic jobs do not run.

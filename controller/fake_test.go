@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/coordinationtest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
 )
 
 // fakeCluster is the local backend with simulated workers, which reach their assigned states at once, and with hooks to

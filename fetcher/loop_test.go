@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
 )
 
 // Regression test: a lagging partition must still be fetched as an active partition if it leaves a fetch loop and

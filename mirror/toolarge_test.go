@@ -8,7 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // The status reason must have everything that an operator needs: partitions, offset, size, limit and settings.

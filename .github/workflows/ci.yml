@@ -57,7 +57,7 @@ jobs:
             ~/.cache/causeway
             ~/.cache/go-build
             ~/go/pkg/mod
-          key: ${{ matrix.job }}-${{ hashFiles('**/go.sum', 'go.mod', 'test/kafkatest/libs.go', 'test/switchtest/libraries.go', 'test/**/*.xml') }}
+          key: ${{ matrix.job }}-${{ hashFiles('**/go.sum', 'go.mod', 'test/kit/kafkatest/libs.go', 'test/kit/switchtest/libraries.go', 'test/**/*.xml') }}
       - name: Run the checks as root # some tests mount file systems, create namespaces or run a kubelet
         run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.job }}
       - name: Let the runner read the results and the caches

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
 )
 
 // Partition 1 starts after partition 0, and its log start offset is 1. The lane reports a loss if it starts before that.

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/test/storetest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // Regression test: after the state of a promoted topic was lost, the stranded tail followed the applications' records.

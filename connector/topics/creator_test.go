@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/provision"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
 )
 
 func TestReplicationFactorOfACreatedTopic(t *testing.T) {

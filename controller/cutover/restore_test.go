@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
 )
 
 func TestRestoreDoesNotResumeAPlan(t *testing.T) {

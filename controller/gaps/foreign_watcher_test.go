@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
 )
 
 func TestSearchIsRepeatedIfACutoverHasDroppedItsGaps(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
 )
 
 func TestProgressOfARemovedTopicIsDeleted(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
 )
 
 // shrinkable is a cluster whose topic orders has two partitions with the replicas 0, 1 and 2.

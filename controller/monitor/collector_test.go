@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/coordinationtest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // withoutFeatures returns the collector of a controller that has no Kafka clusters and no checkpoint store.

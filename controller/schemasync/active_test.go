@@ -8,7 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/schemasync"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/registrytest"
+	"github.com/causeway-mirror/causeway/test/kit/registrytest"
 )
 
 // promoted returns a direction whose topic has moved to the target, which has assigned one ID.

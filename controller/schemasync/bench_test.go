@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/controller/schemasync"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/test/registrytest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/registrytest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
 )
 
 // The benchmarks use fake registries over loopback HTTP. Each of these variables replaces one fake with the URL of a real

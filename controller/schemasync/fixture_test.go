@@ -20,8 +20,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/registrytest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/registrytest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
 )
 
 // importers are the products that can be a standby.

@@ -3,7 +3,7 @@ package schemasync_test
 import (
 	"testing"
 
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/schemasync/sample"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/registrytest"
+	"github.com/causeway-mirror/causeway/test/kit/registrytest"
 )
 
 // fakeSampler returns the samples that a test has set. Other topics are empty.

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/controller/schemasync"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/registrytest"
+	"github.com/causeway-mirror/causeway/test/kit/registrytest"
 )
 
 // This file tests registries that other teams use too.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/schemasync"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/registrytest"
+	"github.com/causeway-mirror/causeway/test/kit/registrytest"
 )
 
 // referring returns an Avro record that uses version 1 of a subject.

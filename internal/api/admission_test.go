@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // harnessWithConfig returns a harness whose server uses a modified Config.

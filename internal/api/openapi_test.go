@@ -29,7 +29,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/state/backup"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // documentedOperation is one method of one path in the OpenAPI document.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 const cutoversPath = "/api/v1/cutovers"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // Regression test: a request to another process waited for its timeout on a connection that had died without a reset, and

@@ -21,8 +21,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 const rolloutPartitions = 4

@@ -19,8 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // proxiedRoute is a process that reaches each cluster through a proxy, and keeps its state on the target.

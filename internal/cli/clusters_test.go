@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	inmemory "github.com/causeway-mirror/causeway/internal/kafka/embedded"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 func embedded(t *testing.T, topics ...string) *kfake.Cluster {

@@ -95,7 +95,7 @@ type renderedPod struct {
 	}
 }
 
-// The test does what the kubelet does with the manifests that test/chart has rendered from the imported values.
+// The test does what the kubelet does with the manifests that test/real/chart has rendered from the imported values.
 func TestChartWithImportedStrimziValuesHasAValidConfiguration(t *testing.T) {
 	server := httptest.NewTLSServer(nil)
 	server.Close()
@@ -113,7 +113,7 @@ func TestChartWithImportedStrimziValuesHasAValidConfiguration(t *testing.T) {
 		Kind string
 		Spec struct{ Template renderedPod }
 	}
-	for decoder := yaml.NewDecoder(strings.NewReader(document(t, "test/deploy/testdata/chart/strimzi.yaml"))); deployment.Kind != "Deployment"; {
+	for decoder := yaml.NewDecoder(strings.NewReader(document(t, "test/real/deploy/testdata/chart/strimzi.yaml"))); deployment.Kind != "Deployment"; {
 		require.NoError(t, decoder.Decode(&deployment))
 	}
 	pod, root := deployment.Spec.Template, t.TempDir()

@@ -14,8 +14,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
-	"github.com/causeway-mirror/causeway/test/harness"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/harness"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestDemoReusesItsDirectory(t *testing.T) {

@@ -23,8 +23,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/state/backup"
-	"github.com/causeway-mirror/causeway/test/apitest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/apitest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // fakeOperator implements the topic and partition commands in memory.

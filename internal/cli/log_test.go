@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/test/apitest"
+	"github.com/causeway-mirror/causeway/test/kit/apitest"
 )
 
 func TestAuditLogIgnoresLogLevel(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/selection"
-	"github.com/causeway-mirror/causeway/test/harness"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/harness"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func topicsOn(t *testing.T, c *kfake.Cluster) []string {

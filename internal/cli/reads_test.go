@@ -21,8 +21,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/apitest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/apitest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // fakeMirror is an api.Mirror with fixed facts.

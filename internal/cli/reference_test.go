@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // withSubcommands returns a command and all visible commands below it.
@@ -134,7 +134,7 @@ func keyLine(set flagSet, f *pflag.Flag) string {
 	return ""
 }
 
-// writeCommand writes the section of a command. The examples are only in the help, from which test/walkthrough runs them.
+// writeCommand writes the section of a command. The examples are only in the help, from which test/real/walkthrough runs them.
 func writeCommand(page io.Writer, cmd *cobra.Command, sets []flagSet, described map[string]string) {
 	path := strings.Fields(cmd.CommandPath())[1:]
 	fmt.Fprintf(page, "\n##%s %s\n", strings.Repeat("#", len(path)), strings.Join(path, " "))

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/test/harness"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/harness"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // launch starts `causeway run` as a process of the operating system, with a state directory.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // compare returns a transcript of commands that compare the topic orders of two clusters.

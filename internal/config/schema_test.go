@@ -13,7 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // The definitions in the Helm chart's values schema are generated from File, so that Helm rejects the keys that the

@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/kit/coordinationtest"
 )
 
 // record is a route store in memory.

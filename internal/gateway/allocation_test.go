@@ -15,7 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/gateway/decodedsize"
 	"github.com/causeway-mirror/causeway/internal/gateway/handoff"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // allowedMessages returns an empty request and response for each allowed version. It includes the APIs that the gateway

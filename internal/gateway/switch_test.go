@@ -26,8 +26,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // switchFixture is a gateway between two clusters with the topic t. The test acts as the leader, and nothing is mirrored.

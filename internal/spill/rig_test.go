@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kafkad"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // The controller has no mapping file, so only the worker knows the names of the target topics.

@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // launchSecure runs a controller with a configuration file, a certificate and a token.

@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
-	"github.com/causeway-mirror/causeway/test/harness"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/harness"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // files are the properties files of a uReplicator worker in a temporary directory.

@@ -3,7 +3,7 @@ package worker
 import (
 	"testing"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 func TestMain(m *testing.M) { kafkatest.Main(m) }

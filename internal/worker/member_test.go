@@ -19,9 +19,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	"github.com/causeway-mirror/causeway/statemodel"
-	"github.com/causeway-mirror/causeway/test/kafkad"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kafkad"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // recorder is a fake data path that records its calls and can inject failures.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestMemoryLimitIsRaisedOnlyWhileTheLiveHeapDoesNotFit(t *testing.T) {

@@ -26,9 +26,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
-	"github.com/causeway-mirror/causeway/test/storetest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // joined is a Member that has always joined.

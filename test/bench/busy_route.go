@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/kit/kafkad"
 )
 
 // busyRoute measures whether other routes slow down a busy route in the same process.

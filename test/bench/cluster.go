@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 // testSize holds the size parameters of the cluster benchmark.

@@ -18,8 +18,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkad"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/kit/kafkad"
 )
 
 // gateways holds the gateways in front of the source and target clusters.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkad"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 // preserving returns the candidate that runs Causeway with --preserve-offsets.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkad"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 // mirrorMaker runs MirrorMaker 2 in dedicated mode, tuned for throughput as vendors recommend. Each benchmark run uses

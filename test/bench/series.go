@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/selection"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 // benchCase is one benchmark case, in which the compared mirrors run the same copy job one after another.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestMain(m *testing.M) { kafkatest.Main(m) }
@@ -87,7 +87,7 @@ func TestStateStartOnRealBroker(t *testing.T) {
 // This test runs the cluster benchmark with few partitions and short ZooKeeper sessions. It ignores timings and checks
 // that no record is lost or duplicated.
 func TestClusterOnRealBroker(t *testing.T) {
-	testkit.LongOnly(t) // test/cluster checks the same faults
+	testkit.LongOnly(t) // test/real/cluster checks the same faults
 	t.Parallel()
 	l := smokeEnv(t)
 	ctx := t.Context()

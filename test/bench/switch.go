@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-	st "github.com/causeway-mirror/causeway/test/switchtest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	st "github.com/causeway-mirror/causeway/test/kit/switchtest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/kit/kafkad"
 )
 
 // volume measures throughput and CPU cost when copying a backlog. It varies the batch size, the compression and the

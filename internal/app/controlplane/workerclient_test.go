@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/apitest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/apitest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // addresses maps worker IDs to the addresses of their APIs.

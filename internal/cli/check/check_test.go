@@ -24,7 +24,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // fixture is a pair of clusters that record every request that would modify them.

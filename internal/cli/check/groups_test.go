@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// The in-memory broker does not authorize heartbeats of unknown groups, so test/faults checks the target's ACL.
+// The in-memory broker does not authorize heartbeats of unknown groups, so test/real/faults checks the target's ACL.
 func TestCheckReportsGroupPatternsAndACLs(t *testing.T) {
 	t.Parallel()
 	opts := func(op kmsg.ACLOperation, groups ...string) []kfake.Opt {

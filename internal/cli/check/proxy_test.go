@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/proxytest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/proxytest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestCheckGivesTheRemedyForEachProxyProblem(t *testing.T) {

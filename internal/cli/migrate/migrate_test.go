@@ -24,9 +24,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/coordinationtest"
-	"github.com/causeway-mirror/causeway/test/storetest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }

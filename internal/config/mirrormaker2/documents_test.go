@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // converted is a configuration file or a values file.
@@ -47,7 +47,7 @@ func testdata(t *testing.T, name string) string {
 	return string(text)
 }
 
-// test/chart renders the golden file, and internal/cli validates the rendered configuration.
+// test/real/chart renders the golden file, and internal/cli validates the rendered configuration.
 func TestStrimziResourceBecomesHelmValues(t *testing.T) {
 	t.Parallel()
 	result, _ := convertText(t, testdata(t, "strimzi-v1beta2.yaml"))

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The tests with a real KDC and a real broker are in test/cluster.
+// The tests with a real KDC and a real broker are in test/real/cluster.
 
 func newKeytab(t *testing.T, encryption int32) string {
 	t.Helper()

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/certtest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/certtest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // Stores that the JDK's keytool creates with its default options can be read, in both formats.

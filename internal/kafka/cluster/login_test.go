@@ -9,7 +9,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/certtest"
+	"github.com/causeway-mirror/causeway/test/kit/certtest"
 )
 
 const mskBroker = "b-1.demo.abc123.c2.kafka.eu-west-1.amazonaws.com:9098"

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
-	"github.com/causeway-mirror/causeway/test/certtest"
+	"github.com/causeway-mirror/causeway/test/kit/certtest"
 )
 
 // withKey sets the private key of an identity.

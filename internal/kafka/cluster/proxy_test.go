@@ -21,8 +21,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/network"
-	"github.com/causeway-mirror/causeway/test/proxytest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/proxytest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 const (

@@ -20,8 +20,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/test/proxytest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/proxytest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestRegistrySettingsAreValidatedWithoutSecrets(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/redact"
-	"github.com/causeway-mirror/causeway/test/certtest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/certtest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // No way of printing a configuration reveals its secrets.

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
-	"github.com/causeway-mirror/causeway/test/certtest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/certtest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // tlsServer responds to each connection with the common name of the client certificate.

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/test/certtest"
+	"github.com/causeway-mirror/causeway/test/kit/certtest"
 )
 
 func TestLoginsFromProperties(t *testing.T) {

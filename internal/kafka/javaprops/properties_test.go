@@ -13,8 +13,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
-	"github.com/causeway-mirror/causeway/test/certtest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/certtest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 const (

@@ -18,9 +18,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/kvtest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kvtest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // slotKey has the form of the Kafka record key of a versioned key.

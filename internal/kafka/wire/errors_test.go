@@ -14,8 +14,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/test/kfaketest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // Operators read these messages as the first line of the route status.

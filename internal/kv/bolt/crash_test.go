@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kv"
-	"github.com/causeway-mirror/causeway/test/kvtest"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/kvtest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // keysPerSave is the number of keys that the child process writes in each save. After the child is killed,

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // childVariable is the environment variable that makes the test binary run as a child process. Its value selects the

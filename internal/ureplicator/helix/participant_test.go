@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestJoinCreatesHelixZnodes(t *testing.T) {

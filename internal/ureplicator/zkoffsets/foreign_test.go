@@ -16,7 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
 )
 
 // uReplicator's workers and operators read these znodes, so the format that this test checks must not change.

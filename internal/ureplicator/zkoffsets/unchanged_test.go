@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kit/storetest"
 )
 
 // With at-least-once delivery, an idle worker commits its unchanged checkpoint to find out whether it is still the owner.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 // Each API request for an unknown route reads the catalog, and such a request needs no token.

@@ -6,10 +6,10 @@ import (
 	"io"
 	"os"
 
-	"github.com/causeway-mirror/causeway/test/applications"
-	"github.com/causeway-mirror/causeway/test/helix/peers"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/switchtest"
+	"github.com/causeway-mirror/causeway/test/kit/applibs"
+	"github.com/causeway-mirror/causeway/test/kit/javahelix"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/switchtest"
 )
 
 func main() {
@@ -30,10 +30,10 @@ func run(out io.Writer) error {
 		{kafkatest.Libs, kafkatest.Kafka3},
 		{kafkatest.Libs, kafkatest.Kafka4},
 		{kafkatest.MirrorMakerLibs, kafkatest.Kafka3},
-		{applications.Libs, kafkatest.Kafka3},
-		{applications.Libs, kafkatest.Kafka4},
-		{peers.Libs, peers.Helix06},
-		{peers.Libs, peers.Helix14},
+		{applibs.Libs, kafkatest.Kafka3},
+		{applibs.Libs, kafkatest.Kafka4},
+		{javahelix.Libs, javahelix.Helix06},
+		{javahelix.Libs, javahelix.Helix14},
 		{switchtest.PythonLibs, switchtest.Librdkafka},
 	} {
 		dir, err := jars.libs(jars.version)

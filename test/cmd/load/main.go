@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 )
 
 func main() {

@@ -17,7 +17,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 const module = "github.com/causeway-mirror/causeway/"
@@ -25,11 +25,13 @@ const module = "github.com/causeway-mirror/causeway/"
 // corePackages have the lifecycle test, the journeys and the core guarantees on real brokers. The default tier runs all
 // their tests except those that call testkit.Integration. Of the other packages, it runs only the unit tests.
 func corePackages() []string {
-	return []string{"test/faults", "connector", "test/cluster", "test/lifecycle", "test/journeys"}
+	return []string{"test/real/faults", "connector", "test/real/cluster", "test/sim/lifecycle", "test/sim/journeys"}
 }
 
 // slowPackages start first, in this order, so that no slow package is still running after all others have finished.
-func slowPackages() []string { return append(corePackages(), "test/cutover", "test/walkthrough") }
+func slowPackages() []string {
+	return append(corePackages(), "test/sim/cutover", "test/real/walkthrough")
+}
 
 // marks records whether a test is an integration test and whether it must run alone.
 type marks struct{ integration, alone bool }
@@ -71,7 +73,7 @@ type job struct {
 }
 
 func (j job) args() []string {
-	// The linter runs vet. The tag and the linker flag are for test/simulation, and change nothing in other packages.
+	// The linter runs vet. The tag and the linker flag are for test/kit/simulation, and change nothing in other packages.
 	args := []string{"test", "-json", "-vet=off", "-tags=simulatedclock", "-ldflags=-checklinkname=0"}
 	if !j.cacheable {
 		args = append(args, "-count=1", "-shuffle=on")
@@ -117,7 +119,7 @@ func planTier(ctx context.Context, name string, patterns []string) (tier, error)
 		single.packages = pathsOf(packages, func(testPackage) bool { return true })
 		single.flags = []string{"-run=^$", "-bench=.", "-benchtime=1x", "-timeout=20m"}
 	case "chart":
-		single.dir = "test/chart"
+		single.dir = "test/real/chart"
 		single.packages = []string{"..."}
 	default:
 		return tier{}, errors.New(usage)
@@ -132,8 +134,8 @@ func planTier(ctx context.Context, name string, patterns []string) (tier, error)
 func needsRaceDetector(p testPackage) bool {
 	// The simulations run whole deployments, with gateways and client switches, in the test's process.
 	inProcess := []string{
-		"test/bench", "test/brokers", "test/cutover", "test/kafkatest", "test/lifecycle", "test/operations", "test/simulation",
-		"test/testkit",
+		"test/bench", "test/kit/brokers", "test/sim/cutover", "test/kit/kafkatest", "test/sim/lifecycle", "test/sim/operations", "test/kit/simulation",
+		"test/kit/testkit",
 	}
 	return !strings.HasPrefix(p.path, "test/") || slices.Contains(inProcess, p.path)
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // CI systems keep only the end of the output, so the summary of the failures has a limited length.

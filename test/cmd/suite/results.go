@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // allowedSkips lists the tests that may be skipped with CI=true, if the message starts with testkit.NeedsPrivileges. An
@@ -20,10 +20,10 @@ func allowedSkips() []string {
 		// These tests mount a small file system.
 		"internal/kv/bolt TestFullDisk",
 		"internal/kv/bolt TestReadOnlyDisk",
-		"test/chaos", // only the subtests "full disk"; the other faults still run
-		"test/faults TestStateDiskFull",
+		"test/nightly/chaos", // only the subtests "full disk"; the other faults still run
+		"test/real/faults TestStateDiskFull",
 		// All tests of this package create namespaces.
-		"test/kubernetes",
+		"test/nightly/kubernetes",
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/harness"
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/harness"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // The test runs a real test binary, because the format of its output can change with the Go version.

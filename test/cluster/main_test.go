@@ -1,9 +1,0 @@
-package cluster_test
-
-import (
-	"testing"
-
-	"github.com/causeway-mirror/causeway/test/kafkatest"
-)
-
-func TestMain(m *testing.M) { kafkatest.Main(m) }

@@ -1,9 +1,0 @@
-package kafkad
-
-import (
-	"testing"
-
-	"github.com/causeway-mirror/causeway/test/testkit"
-)
-
-func TestMain(m *testing.M) { testkit.Main(m) }

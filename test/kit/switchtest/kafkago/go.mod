@@ -1,0 +1,13 @@
+module github.com/causeway-mirror/causeway/test/kit/switchtest/kafkago
+
+go 1.27.0
+
+require github.com/segmentio/kafka-go v0.4.51
+
+require (
+	github.com/klauspost/compress v1.21.1 // indirect
+	github.com/pierrec/lz4/v4 v4.2.1 // indirect
+	github.com/xdg-go/scram v1.4.1 // indirect
+	github.com/xdg-go/stringprep v1.0.5 // indirect
+	golang.org/x/text v0.45.0 // indirect
+)

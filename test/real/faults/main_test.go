@@ -1,0 +1,9 @@
+package faults_test
+
+import (
+	"testing"
+
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+)
+
+func TestMain(m *testing.M) { kafkatest.Main(m) }

@@ -1,0 +1,10 @@
+package walkthrough_test
+
+import (
+	"testing"
+
+	"github.com/causeway-mirror/causeway/test/kit/javahelix"
+	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+)
+
+func TestMain(m *testing.M) { kafkatest.MainIsolated(javahelix.WithCleanup(m)) }
