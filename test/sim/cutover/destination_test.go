@@ -78,10 +78,10 @@ func TestPromoteMovesAnUndiscoveredTopicAlthoughAllOthersHaveArrived(t *testing.
 		w.a.create("clicks", 1)
 		written := w.a.produce("clicks", 3)
 
-		w.network.Set("a", "*", simulation.Hanging)
+		w.bed.Network.Set("a", "*", simulation.Hanging)
 		plan := m.cutover(cutover.Promote, m.Route, "--to", "b")
 		require.Equal(t, []status.Code{status.TopicsOmitted}, codes(plan.Warnings))
-		w.network.Set("a", "*", simulation.Up)
+		w.bed.Network.Set("a", "*", simulation.Up)
 
 		plan = m.cutover(cutover.Promote, m.Route, "--to", "b")
 		require.Equal(t, []string{"clicks"}, plan.Topics)
@@ -123,7 +123,7 @@ func TestDestinationWithADifferentLeaderForEachDirection(t *testing.T) {
 
 		// The oldest process keeps leading the forward direction, whose state is on b.
 		oldest := d.processes[0]
-		d.network.Set(oldest.host, "a", simulation.Refused)
+		d.bed.Network.Set(oldest.host, "a", simulation.Refused)
 		d.last().in(route.Reverse).awaitVerdict(orders.route, func(s *api.Status) bool {
 			return s.Leader != "" && s.Leader != forward.Leader && s.Route.Healthy
 		})

@@ -69,7 +69,7 @@ func (g *proxy) start(mirrors ...*process) *proxy {
 
 // kill returns when the ports are free.
 func (g *proxy) kill() *proxy {
-	g.w.network.Set(g.host, "*", simulation.Refused)
+	g.w.bed.Network.Set(g.host, "*", simulation.Refused)
 	g.Stop()
 	return g
 }
@@ -144,12 +144,12 @@ func TestOnlyNewGatewaysWaitWhileTheStandbyIsDown(t *testing.T) {
 					active, standby = standby, active
 				}
 
-				w.network.Set(standby.name, "*", tc.link)
+				w.bed.Network.Set(standby.name, "*", tc.link)
 				added := w.proxy(3, true, m).waitsFor(standby)
 				running.writesTo(active)
 				stateful.kill().start(m).writesTo(active)
 
-				w.network.Set(standby.name, "*", simulation.Up)
+				w.bed.Network.Set(standby.name, "*", simulation.Up)
 				added.writesTo(active)
 				m.awaitGateways("forwarding", "forwarding", "forwarding")
 				plan, err := m.request(request{Kind: cutover.Promote, DryRun: true})

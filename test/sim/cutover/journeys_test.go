@@ -274,7 +274,7 @@ func TestEveryProcessAppliesTheRetirementOfRenamedTopics(t *testing.T) {
 		other := w.run()
 		other.moveTo("b")
 		other.succeed("cutovers", "retire", "--topics", "one", "--yes")
-		w.network.Set("a", "*", simulation.Hanging)
+		w.bed.Network.Set("a", "*", simulation.Hanging)
 		w.b.produce("copy.two", 1)
 		other.awaitVerdict(other.Route, func(s *api.Status) bool { return s.Route.Partial })
 

@@ -30,6 +30,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kit/harness"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 	"github.com/causeway-mirror/causeway/test/kit/simulation"
+	"github.com/causeway-mirror/causeway/test/kit/testbed"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
@@ -45,9 +46,9 @@ const preserveOffsets = "preserve_offsets: true\n  target_codecs: [none, gzip, s
 type world struct {
 	platform
 
-	t       *testing.T
-	network *simulation.Network // nil in real time
-	a, b    *site
+	t    *testing.T
+	bed  *testbed.Testbed // nil in real time
+	a, b *site
 	// topics is the section route.topics, and extra holds further sections of the configuration file. In all parts of the
 	// file, $DIR is the directory of the platform.
 	topics, extra string
@@ -63,17 +64,25 @@ type world struct {
 // simulate runs a test on the simulated clock, with two embedded clusters.
 func simulate(t *testing.T, test func(*testing.T, *world)) {
 	t.Helper()
-	simulation.Test(t, func(t *testing.T) {
-		on := newSimulated(t)
-		w := newWorld(t, on)
-		w.network = on.network
-		test(t, w)
-	})
+	simulation.Test(t, func(t *testing.T) { test(t, newSimulatedWorld(t).withSites()) })
 }
 
 func newWorld(t *testing.T, on platform) *world {
+	return &world{platform: on, t: t, topics: `include: [".*"]`, extra: "offsets: {dir: $DIR/state}"}
+}
+
+// newSimulatedWorld returns a world without sites. Use it only within simulation.Test.
+func newSimulatedWorld(t *testing.T) *world {
 	t.Helper()
-	w := &world{platform: on, t: t, topics: `include: [".*"]`, extra: "offsets: {dir: $DIR/state}"}
+	bed := testbed.New(t)
+	w := newWorld(t, simulated{bed})
+	w.bed = bed
+	return w
+}
+
+// withSites starts embedded clusters for the sites a and b.
+func (w *world) withSites() *world {
+	w.t.Helper()
 	w.a = w.newSite("a")
 	w.b = w.newSite("b")
 	return w
@@ -82,7 +91,7 @@ func newWorld(t *testing.T, on platform) *world {
 // newZooKeeperWorld returns a world of real programs that keep their state in ZooKeeper.
 func newZooKeeperWorld(t *testing.T) *world {
 	t.Helper()
-	w := newWorld(t, newOperatingSystem(t))
+	w := newWorld(t, newOperatingSystem(t)).withSites()
 	w.extra = fmt.Sprintf("coordination: {zookeeper: %q, zookeeper_site: independent, cluster: %s, session_timeout: 6s}\noffsets: {group: %[2]s}",
 		kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
 	return w
@@ -165,7 +174,7 @@ func (p *process) on(name string) *process {
 }
 
 // ctx returns the context for API requests.
-func (p *process) ctx() context.Context { return p.platform.hostContext(operator) }
+func (p *process) ctx() context.Context { return p.platform.hostContext(testbed.Operator) }
 
 // command runs a causeway command against the process.
 func (p *process) command(args ...string) harness.Result {

@@ -34,7 +34,7 @@ func (w *world) withThreeBrokers(s *site) {
 	started := 0
 	listen := func(string, string) (net.Listener, error) {
 		started++
-		return w.network.Listen(brokerHost(s, started-1), addresses[started-1]), nil
+		return w.bed.Network.Listen(brokerHost(s, started-1), addresses[started-1]), nil
 	}
 	c, err := embedded.NewCluster(w.hostContext(s.name), kfake.ClusterID(s.name), kfake.NumBrokers(3), kfake.ListenFn(listen))
 	require.NoError(w.t, err)
@@ -154,7 +154,7 @@ func TestFailoverIsShortWithAnySubsetOfTheBrokersFrozen(t *testing.T) {
 					d := w.beforeDisaster(setup)
 					for broker := range 3 {
 						if subset&(1<<broker) != 0 {
-							w.network.Set(brokerHost(d.from, broker), "*", simulation.Hanging)
+							w.bed.Network.Set(brokerHost(d.from, broker), "*", simulation.Hanging)
 						}
 					}
 					if setup.restart {

@@ -2,20 +2,16 @@ package cutover
 
 import (
 	"context"
-	"fmt"
 	"net"
-	"os"
-	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/causeway-mirror/causeway/internal/cli"
-	"github.com/causeway-mirror/causeway/internal/ureplicator"
+	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 	"github.com/causeway-mirror/causeway/test/kit/harness"
 	"github.com/causeway-mirror/causeway/test/kit/simulation"
-	"github.com/causeway-mirror/causeway/test/kit/testkit"
+	"github.com/causeway-mirror/causeway/test/kit/testbed"
 )
 
 func TestMain(m *testing.M) { simulation.Main(m) }
@@ -25,6 +21,8 @@ type platform interface {
 	// hostContext returns a context in which program.HostOf is the named host.
 	hostContext(host string) context.Context
 	freeAddress() string
+	// startBroker starts an embedded cluster with one broker.
+	startBroker(host, address string, options ...kfake.Opt) *kfake.Cluster
 	// directory holds the files that the programs write. It can change when a program is killed.
 	directory() string
 	// launch starts a program on a new host. The program is killed when the test ends.
@@ -39,9 +37,6 @@ type stoppable interface {
 	Stop()
 	Kill()
 }
-
-// operator is the host of the commands, and of the test's API requests.
-const operator = "operator"
 
 // operatingSystem runs the real programs in real time.
 type operatingSystem struct {
@@ -58,6 +53,15 @@ func (o operatingSystem) hostContext(string) context.Context { return o.t.Contex
 
 func (o operatingSystem) freeAddress() string { return harness.FreeAddress(o.t) }
 
+func (o operatingSystem) startBroker(_, address string, options ...kfake.Opt) *kfake.Cluster {
+	o.t.Helper()
+	listen := func(network, _ string) (net.Listener, error) { return net.Listen(network, address) }
+	cluster, err := embedded.NewCluster(o.t.Context(), append(options, kfake.NumBrokers(1), kfake.ListenFn(listen))...)
+	require.NoError(o.t, err)
+	o.t.Cleanup(cluster.Close)
+	return cluster
+}
+
 func (o operatingSystem) directory() string { return o.dir }
 
 func (o operatingSystem) launch(host string, line ...string) stoppable {
@@ -69,86 +73,18 @@ func (o operatingSystem) causeway(args ...string) harness.Result {
 }
 
 // simulated runs the programs in the test's process. Use it only within simulation.Test.
-type simulated struct {
-	t       *testing.T
-	network *simulation.Network
-	dir     string
-	ports   int
+type simulated struct{ *testbed.Testbed }
+
+func (s simulated) hostContext(host string) context.Context { return s.Context(host) }
+
+func (s simulated) freeAddress() string { return s.FreeAddress() }
+
+func (s simulated) startBroker(host, address string, options ...kfake.Opt) *kfake.Cluster {
+	return s.StartCluster(host, address, options...)
 }
 
-func newSimulated(t *testing.T) *simulated {
-	t.Helper()
-	s := &simulated{t: t, network: simulation.NewNetwork(), dir: t.TempDir()}
-	t.Cleanup(func() { s.network.Reset("*") })
-	return s
-}
+func (s simulated) directory() string { return s.Dir() }
 
-func (s *simulated) hostContext(host string) context.Context {
-	return s.network.Host(host).Context(s.t.Context())
-}
+func (s simulated) launch(host string, line ...string) stoppable { return s.Start(host, line...) }
 
-func (s *simulated) freeAddress() string {
-	s.ports++
-	return fmt.Sprint("127.0.0.1:", 10_000+s.ports)
-}
-
-func (s *simulated) directory() string { return s.dir }
-
-func (s *simulated) launch(name string, line ...string) stoppable {
-	host := s.network.Host(name)
-	host.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
-		_, port, _ := net.SplitHostPort(address) // every host name has the one IP address of freeAddress
-		return s.network.Dial(name, "127.0.0.1:"+port, simulation.DelayResponses)
-	}
-	programs := map[string]simulation.Program{
-		"causeway":            cli.Run,
-		"causeway-controller": ureplicator.RunController,
-		"causeway-worker":     ureplicator.RunWorker,
-	}
-
-	var logs strings.Builder
-	testkit.KeepLog(s.t, name, logs.String)
-	started := host.StartProgram(programs[line[0]], &logs, line[1:]...)
-	s.t.Cleanup(func() {
-		started.Kill()
-		started.Wait()
-	})
-	return simulatedProcess{on: s, process: started}
-}
-
-func (s *simulated) causeway(args ...string) harness.Result {
-	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Timeout)
-	defer cancel()
-	result := s.network.Host(operator).Run(ctx, args...)
-	require.NoError(s.t, ctx.Err(), "%s", result)
-	return result
-}
-
-type simulatedProcess struct {
-	on      *simulated
-	process *simulation.Process
-}
-
-func (p simulatedProcess) Stop() {
-	p.requireRunning()
-	p.process.Terminate()
-	require.Zero(p.on.t, p.process.Wait(), "the exit code after SIGTERM")
-}
-
-// Kill gives later processes a copy of the files, because the killed process still stores its checkpoints as it shuts down.
-func (p simulatedProcess) Kill() {
-	synctest.Wait() // no write is in progress
-	p.requireRunning()
-	copied := p.on.t.TempDir()
-	require.NoError(p.on.t, os.CopyFS(copied, os.DirFS(p.on.dir)))
-	p.on.dir = copied
-	p.process.Kill()
-}
-
-func (p simulatedProcess) requireRunning() {
-	select {
-	case <-p.process.Exited():
-		p.on.t.Fatalf("the process has exited unexpectedly with code %d", p.process.Wait())
-	default:
-	}
-}
+func (s simulated) causeway(args ...string) harness.Result { return s.Run(args...) }

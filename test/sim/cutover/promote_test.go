@@ -316,7 +316,7 @@ func TestFailoverIsRefusedIfOnlyTheLeaderHasLostTheSource(t *testing.T) {
 				return found && len(c.Workers) == processes
 			})
 		}
-		w.network.Set(leader.host, w.a.name, simulation.Refused)
+		w.bed.Network.Set(leader.host, w.a.name, simulation.Refused)
 		awaitOutage(1)
 		other.refused(status.SourceReachable, cutover.Failover)
 

@@ -76,14 +76,13 @@ func TestReadersDoNotDelayACutover(t *testing.T) {
 
 // timeOfCutover moves the clients of a gateway while the holders of some tokens flood the API.
 func timeOfCutover(t *testing.T, kind cutover.Kind, tokens ...string) time.Duration {
-	on := newSimulated(t)
-	w := newWorld(t, on)
+	w := newSimulatedWorld(t).withSites()
 	w.useTokens()
 	m, g := w.withGateway()
 	w.a.consume("orders", 2)
 	testkit.Sleep(t.Context(), time.Second)
 	if kind == cutover.Failover {
-		on.network.Set("a", "*", simulation.Hanging)
+		w.bed.Network.Set("a", "*", simulation.Hanging)
 	}
 	for _, token := range tokens {
 		m.floodWithReads(token)

@@ -25,7 +25,8 @@ func TestActiveClusterDoesNotDependOnTheClocksOfTheLeaders(t *testing.T) {
 	onSameClusters := func(name string, test func(*testing.T, *world)) {
 		t.Run(name, func(t *testing.T) {
 			simulation.Test(t, func(t *testing.T) {
-				w := &world{platform: newSimulated(t), t: t, topics: `include: [".*"]`, extra: stateInKafka}
+				w := newSimulatedWorld(t)
+				w.extra = stateInKafka
 				w.a = w.newSite("a", kfake.DataDir(filepath.Join(dir, "a")))
 				w.b = w.newSite("b", kfake.DataDir(filepath.Join(dir, "b")))
 				test(t, w)

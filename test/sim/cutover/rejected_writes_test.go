@@ -1,23 +1,21 @@
 package cutover
 
 import (
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kit/brokers"
 	"github.com/causeway-mirror/causeway/test/kit/simulation"
+	"github.com/causeway-mirror/causeway/test/kit/testbed"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
@@ -25,20 +23,7 @@ import (
 func (w *world) newSiteOfThree(name string, combinedQuorum bool) (*site, *brokers.Cluster) {
 	w.t.Helper()
 	addresses := [brokers.Count]string{w.freeAddress(), w.freeAddress(), w.freeAddress()}
-	private := simulation.NewNetwork()
-	listen := func(_, _ string) (net.Listener, error) { return private.Listen(simulation.Apps, addresses[0]), nil }
-	ctx := private.Host(simulation.Apps).Context(w.t.Context())
-	backend, err := embedded.NewCluster(ctx, kfake.NumBrokers(1), kfake.ClusterID(name), kfake.ListenFn(listen))
-	require.NoError(w.t, err)
-	w.t.Cleanup(backend.Close)
-
-	three := brokers.Start(brokers.Config{
-		Network: w.network, Host: name, Addresses: addresses, CombinedQuorum: combinedQuorum,
-		Dial: func() (net.Conn, error) {
-			return private.Dial(simulation.Apps, addresses[0], func(*simulation.Conn) {})
-		},
-	})
-	w.t.Cleanup(three.Close)
+	three, backend := w.bed.StartThreeBrokers(testbed.ThreeBrokers{Host: name, Addresses: addresses, CombinedQuorum: combinedQuorum})
 
 	s := siteAt(w.t, name, addresses[0], kgo.Dialer(program.HostOf(w.hostContext(simulation.Apps)).Dial))
 	s.address = strings.Join(addresses[:], ", ")

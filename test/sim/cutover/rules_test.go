@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kit/testbed"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
@@ -44,7 +45,7 @@ func (p *process) rewrite(w *world) {
 	text, err := os.ReadFile(w.configFile(p.serverSection))
 	require.NoError(p.t, err)
 	require.NoError(p.t, os.WriteFile(p.file, text, 0o600))
-	p.stoppable.(simulatedProcess).process.Hangup()
+	p.stoppable.(*testbed.Process).Hangup()
 }
 
 func (s *site) topics() []string {

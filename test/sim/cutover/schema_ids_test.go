@@ -80,8 +80,8 @@ func TestFailoverMustAcceptAConflictOfASampledID(t *testing.T) {
 		p.caughtUp()
 		p.refused(status.SchemaConflict, cutover.Promote, "orders")
 
-		w.network.Set("registry-a", "*", simulation.Refused)
-		w.network.Set("a", "*", simulation.Refused)
+		w.bed.Network.Set("registry-a", "*", simulation.Refused)
+		w.bed.Network.Set("a", "*", simulation.Refused)
 		p.refused(status.SchemaConflict, cutover.Failover)
 		require.Equal(t, 1, p.count(events.SchemaConflict))
 
@@ -103,7 +103,7 @@ func TestLeaderWithoutASampleCanFailOver(t *testing.T) {
 		p.awaitProblems()
 		p.caughtUp()
 
-		w.network.Set("a", "*", simulation.Refused)
+		w.bed.Network.Set("a", "*", simulation.Refused)
 		p.Stop()
 		p = w.run()
 		p.awaitVerdict(p.Route, func(s *api.Status) bool { return s.Route.Unreachable == "source" && s.Route.FailoverPossible })

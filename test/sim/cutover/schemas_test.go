@@ -28,7 +28,7 @@ func (w *world) registries(routes ...[2]string) (a, b *registrytest.Registry) {
 	serve := func(host, address string) *registrytest.Registry {
 		registry := registrytest.New(registrytest.Confluent)
 		server := &http.Server{Handler: registry, ReadHeaderTimeout: time.Hour}
-		listener := w.network.Listen(host, address)
+		listener := w.bed.Network.Listen(host, address)
 		go func() { _ = server.Serve(listener) }() // it returns an error when the test ends
 		w.t.Cleanup(func() {
 			_ = server.Close()
@@ -133,9 +133,9 @@ func TestFailoverNeedsNoRegistry(t *testing.T) {
 		p := w.run()
 		p.awaitProblems()
 
-		w.network.Set("registry-a", "*", simulation.Refused)
-		w.network.Set("registry-b", "*", simulation.Refused)
-		w.network.Set("a", "*", simulation.Refused)
+		w.bed.Network.Set("registry-a", "*", simulation.Refused)
+		w.bed.Network.Set("registry-b", "*", simulation.Refused)
+		w.bed.Network.Set("a", "*", simulation.Refused)
 		lost := w.register(a, "orders", "Lost")
 		plan := p.complete(accepting(cutover.Failover, status.SourceReachable))
 		require.NotContains(t, codes(plan.Warnings), status.SchemaIDsNotReserved)
@@ -152,8 +152,8 @@ func TestFailoverReservesIDsLaterInARegistryThatWasNeverReached(t *testing.T) {
 		p := w.run()
 		p.caughtUp()
 
-		w.network.Set("registry-a", "*", simulation.Refused)
-		w.network.Set("a", "*", simulation.Refused)
+		w.bed.Network.Set("registry-a", "*", simulation.Refused)
+		w.bed.Network.Set("a", "*", simulation.Refused)
 		plan := p.complete(accepting(cutover.Failover, status.SourceReachable))
 		require.Contains(t, codes(plan.Warnings), status.SchemaIDsNotReserved)
 		notReserved := func(s *api.Status) bool { return status.Has(s.Route.Conditions, status.SchemaIDsNotReserved) }

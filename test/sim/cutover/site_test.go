@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 	"github.com/causeway-mirror/causeway/test/kit/simulation"
@@ -67,13 +65,7 @@ func (w *world) replace(s *site) {
 // startCluster starts the embedded cluster of a site. While it is lost, it closes each connection at the next request.
 func (w *world) startCluster(s *site, options ...kfake.Opt) {
 	w.t.Helper()
-	ctx := w.hostContext(s.name)
-	listen := func(network, _ string) (net.Listener, error) {
-		return program.HostOf(ctx).Listen(ctx, network, s.address)
-	}
-	c, err := embedded.NewCluster(ctx, append(options, kfake.NumBrokers(1), kfake.ListenFn(listen))...)
-	require.NoError(w.t, err)
-	w.t.Cleanup(c.Close)
+	c := w.startBroker(s.name, s.address, options...)
 	s.fake = c
 	s.create = func(topic string, partitions int32) { require.NoError(w.t, c.CreateTopic(topic, partitions, nil)) }
 

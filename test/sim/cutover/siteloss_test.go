@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 	"github.com/causeway-mirror/causeway/test/kit/simulation"
+	"github.com/causeway-mirror/causeway/test/kit/testbed"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
@@ -83,12 +84,12 @@ func newDeployment(w world, startSite func(name string) *site) *deployment {
 func simulateDeployment(t *testing.T, lost simulation.LinkState, test func(*testing.T, *deployment)) {
 	t.Helper()
 	simulation.Test(t, func(t *testing.T) {
-		on := newSimulated(t)
-		w := world{platform: on, t: t, network: on.network}
+		bed := testbed.New(t)
+		w := world{platform: simulated{bed}, t: t, bed: bed}
 		test(t, newDeployment(w, func(name string) *site {
 			s := w.newSite(name)
-			s.lose = func() { on.network.Set(name, "*", lost) }
-			s.restore = func() { on.network.Set(name, "*", simulation.Up) }
+			s.lose = func() { bed.Network.Set(name, "*", lost) }
+			s.restore = func() { bed.Network.Set(name, "*", simulation.Up) }
 			return s
 		}))
 	})
@@ -523,6 +524,7 @@ func TestRouteWithItsStateOnTheSourceIsNotReady(t *testing.T) {
 // The source and the target of the new route are two names for one cluster, so each partition halts when it starts.
 func TestRouteThatHaltsAtOnceIsNeverHealthy(t *testing.T) {
 	simulateDeployment(t, simulation.Refused, func(t *testing.T, d *deployment) {
+		d.bed.Network.AddName("b.example", "127.0.0.1")
 		otherName := strings.Replace(d.b.address, "127.0.0.1", "b.example", 1)
 		d.sites = append(d.sites, &site{name: "alias", address: otherName})
 		d.addStream(orders, d.a, d.b)

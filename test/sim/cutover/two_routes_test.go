@@ -84,7 +84,7 @@ func TestGroupOfAnotherRouteDoesNotBlockAFailover(t *testing.T) {
 		first.promoteAndReverse()
 		second.command("groups", "sync", group, "--route", second.Route)
 
-		w.network.Set("a", "*", simulation.Refused)
+		w.bed.Network.Set("a", "*", simulation.Refused)
 		second.complete(accepting(cutover.Failover, status.SourceReachable))
 	})
 }

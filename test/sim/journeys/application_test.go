@@ -34,7 +34,7 @@ type application struct {
 
 func (c *company) application(group string) *application {
 	if c.apps[group] == nil {
-		app := &application{t: c.t, group: group, host: c.network.Host(simulation.Apps), reads: map[string]int{}}
+		app := &application{t: c.t, group: group, host: c.bed.Network.Host(simulation.Apps), reads: map[string]int{}}
 		c.t.Cleanup(app.close)
 		c.apps[group] = app
 	}

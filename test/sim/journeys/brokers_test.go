@@ -2,44 +2,15 @@ package journeys
 
 import (
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 	"github.com/causeway-mirror/causeway/test/kit/brokers"
-	"github.com/causeway-mirror/causeway/test/kit/simulation"
 )
 
 // defaultReplicas asks CreateTopics for default.replication.factor.
 const defaultReplicas = -1
-
-func (c *company) startBroker(network *simulation.Network, host, address string) {
-	listen := func(_, _ string) (net.Listener, error) { return network.Listen(host, address), nil }
-	ctx := network.Host(host).Context(c.t.Context())
-	cluster, err := embedded.NewCluster(ctx, kfake.NumBrokers(1), kfake.ClusterID(host), kfake.ListenFn(listen))
-	require.NoError(c.t, err)
-	c.t.Cleanup(cluster.Close)
-}
-
-func (c *company) startThreeBrokers(host, ip string) *brokers.Cluster {
-	addresses := [brokers.Count]string{ip + ":9092", ip + ":9093", ip + ":9094"}
-	private := simulation.NewNetwork()
-	c.t.Cleanup(func() { private.Reset("*") })
-	c.startBroker(private, host, addresses[0])
-
-	// The leader epoch never changes. After a new epoch in kfake, the applications' client would see a truncated log.
-	cluster := brokers.Start(brokers.Config{
-		Network:   c.network,
-		Host:      host,
-		Addresses: addresses,
-		Dial:      func() (net.Conn, error) { return private.Dial(host, addresses[0], func(*simulation.Conn) {}) },
-	})
-	c.t.Cleanup(cluster.Close)
-	return cluster
-}
 
 func (c *company) changeBroker(action string, s *site, id string) {
 	require.NotNil(c.t, s.brokers, `the name of the journey must start with "brokers-"`)

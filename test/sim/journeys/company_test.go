@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"regexp"
@@ -16,14 +15,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/cli"
-	"github.com/causeway-mirror/causeway/internal/ureplicator"
 	"github.com/causeway-mirror/causeway/test/kit/brokers"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 	"github.com/causeway-mirror/causeway/test/kit/registrytest"
 	"github.com/causeway-mirror/causeway/test/kit/simulation"
+	"github.com/causeway-mirror/causeway/test/kit/testbed"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
@@ -39,25 +37,22 @@ type site struct {
 // company is the state of one journey.
 type company struct {
 	t             *testing.T
-	network       *simulation.Network
+	bed           *testbed.Testbed
 	http          *http.Client
 	a, b          *site
 	prometheus    *prometheus
 	otherTeams    []string // see describeOtherTeams
 	allowedCopies []string // the topics of other teams that the journey mirrors
-	jobs          []*simulation.Process
+	jobs          []*testbed.Process
 	apps          map[string]*application // by group
 	performed     []performedStep
 }
 
 func newCompany(t *testing.T, threeBrokers bool) *company {
 	t.Helper()
-	c := &company{t: t, network: simulation.NewNetwork(), apps: map[string]*application{}}
-	t.Cleanup(func() { c.network.Reset("*") })
-	c.http = &http.Client{
-		Timeout:   10 * time.Second,
-		Transport: &http.Transport{DialContext: c.network.Host(simulation.Apps).Dial, DisableKeepAlives: true},
-	}
+	c := &company{t: t, bed: testbed.New(t), apps: map[string]*application{}}
+	c.http = c.bed.HTTPClient()
+	c.http.Timeout = 10 * time.Second
 	c.a = c.startSite("a", "127.0.1.1", threeBrokers)
 	c.b = c.startSite("b", "127.0.1.2", threeBrokers)
 	c.addOtherTeams()
@@ -69,18 +64,19 @@ func newCompany(t *testing.T, threeBrokers bool) *company {
 
 func (c *company) startSite(letter, ip string, threeBrokers bool) *site {
 	s := &site{name: "kafka-" + letter, registry: registrytest.New(registrytest.Confluent)}
-	c.network.AddName(s.name, ip)
-	c.network.AddName("registry-"+letter, ip)
+	c.bed.Network.AddName(s.name, ip)
+	c.bed.Network.AddName("registry-"+letter, ip)
 
 	if threeBrokers {
-		s.brokers = c.startThreeBrokers(s.name, ip)
+		addresses := [brokers.Count]string{ip + ":9092", ip + ":9093", ip + ":9094"}
+		s.brokers, _ = c.bed.StartThreeBrokers(testbed.ThreeBrokers{Host: s.name, Addresses: addresses})
 	} else {
-		c.startBroker(c.network, s.name, ip+":9092")
+		c.bed.StartCluster(s.name, ip+":9092")
 	}
-	s.Site = kafkatest.NewSite(c.t, []string{ip + ":9092"}, kgo.Dialer(c.network.Host(simulation.Apps).Dial))
+	s.Site = c.bed.Connect(ip + ":9092")
 
 	server := &http.Server{Handler: s.registry}
-	go server.Serve(c.network.Listen(s.name, ip+":8081"))
+	go server.Serve(c.bed.Network.Listen(s.name, ip+":8081"))
 	c.t.Cleanup(func() { server.Close() })
 	return s
 }
@@ -187,9 +183,9 @@ func (c *company) perform(words []string) (output string) {
 		require.NoError(c.t, err)
 		time.Sleep(duration)
 	case is("cut-off", 1):
-		c.network.Set(c.siteNamed(words[1]).name, "*", simulation.Refused)
+		c.bed.Network.Set(c.siteNamed(words[1]).name, "*", simulation.Refused)
 	case is("reconnect", 1):
-		c.network.Set(c.siteNamed(words[1]).name, "*", simulation.Up)
+		c.bed.Network.Set(c.siteNamed(words[1]).name, "*", simulation.Up)
 	case is("broker", 3):
 		c.changeBroker(words[1], c.siteNamed(words[2]), words[3])
 	case is("rolling-restart", 1):
@@ -266,43 +262,26 @@ func (c *company) number(text string) int {
 	return n
 }
 
-var programs = map[string]simulation.Program{
-	"causeway":            cli.Run,
-	"causeway-controller": ureplicator.RunController,
-	"causeway-worker":     ureplicator.RunWorker,
-}
-
 // startJob starts a program on its own host.
 func (c *company) startJob(words []string) string {
 	if name, value, isVariable := strings.Cut(words[0], "="); isVariable {
 		c.t.Setenv(name, value)
 		words = words[1:]
 	}
-	require.Contains(c.t, programs, words[0])
 
 	name := fmt.Sprint("%", len(c.jobs)+1)
-	logs := &testkit.Buffer{}
-	host := c.network.Host(name)
-	host.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
-		return c.network.Dial(name, address, simulation.DelayResponses)
-	}
-	job := host.StartProgram(programs[words[0]], logs, words[1:]...)
+	job := c.bed.Start(name, words...)
 	c.jobs = append(c.jobs, job)
-	c.t.Cleanup(func() {
-		job.Kill()
-		job.Wait()
-	})
-	testkit.KeepLog(c.t, "job "+name, logs.String) // its cleanup runs first, so the log has no errors from the kill
 
 	select {
 	case <-job.Exited():
-		return fmt.Sprintf("exit code %d\n%s", job.Wait(), logs)
+		return fmt.Sprintf("exit code %d\n%s", job.Wait(), job.Log())
 	case <-time.After(time.Second):
 		return "job " + name
 	}
 }
 
-func (c *company) job(name string) *simulation.Process {
+func (c *company) job(name string) *testbed.Process {
 	number := c.number(strings.TrimPrefix(name, "%"))
 	require.True(c.t, number >= 1 && number <= len(c.jobs), "there is no job %s", name)
 	return c.jobs[number-1]
@@ -316,7 +295,7 @@ func (c *company) runCommand(args []string) string {
 	ctx, cancel := context.WithTimeout(c.t.Context(), commandTimeout)
 	defer cancel()
 	terminal := &testkit.Buffer{}
-	code := cli.Run(c.network.Host("operator").Context(ctx), args, terminal, terminal)
+	code := cli.Run(c.bed.Network.Host(testbed.Operator).Context(ctx), args, terminal, terminal)
 	require.NoError(c.t, ctx.Err(), "the command does not end; & starts it as a job\n%.2000s", terminal)
 	return fmt.Sprintf("exit code %d\n%s", code, terminal)
 }

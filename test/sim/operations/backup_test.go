@@ -31,7 +31,7 @@ func simulateRepair(t *testing.T, test func(*testing.T, *deployment)) {
 // loseState stops the process, and deletes its state.
 func (d *deployment) loseState() {
 	d.t.Helper()
-	d.stop()
+	d.Stop()
 	if d.stateDir == "" {
 		d.b.deleteTopic(stateTopic)
 		return
@@ -42,7 +42,7 @@ func (d *deployment) loseState() {
 // copyState restarts the process, and returns a copy of its state directory.
 func (d *deployment) copyState() string {
 	d.t.Helper()
-	d.stop()
+	d.Stop()
 	dir := filepath.Join(d.t.TempDir(), "old")
 	require.NoError(d.t, os.CopyFS(dir, os.DirFS(d.stateDir)))
 	d.mirror()
@@ -178,7 +178,7 @@ func TestRestoreDoesNotUndoALaterCutover(t *testing.T) {
 		d.run("wait --route default --topic orders")
 		require.Equal(t, 8, d.b.count("orders"))
 
-		d.stop() // the lineage record must no longer list the promotion either
+		d.Stop() // the lineage record must no longer list the promotion either
 		d.mirror()
 		d.a.write("orders")
 		d.run("wait --route default --topic orders")
@@ -377,7 +377,7 @@ func TestFailbackIsPossibleAfterATruncationLostThePromotion(t *testing.T) {
 		oldState := d.copyState()
 		d.a.write("orders") // the old state lacks the checkpoints of these records too
 		d.run("wait --route default", "promote --yes --topics orders --route default", "backup --file "+d.backup)
-		d.stop()
+		d.Stop()
 		d.stateDir = oldState
 		d.b.write("orders")
 		d.mirror()
@@ -399,7 +399,7 @@ func TestReverseRouteContinuesAfterTheRemedyForALostPromotion(t *testing.T) {
 		d.mirror("--start target")
 		d.awaitCondition(status.TopicNotAllowed, "--route default")
 		require.Contains(t, d.refused("status"), "runtime_routes.allow")
-		d.stop()
+		d.Stop()
 
 		d.mirror(d.config("runtime_routes: {allow: [{source: target, target: source, topics: [orders]}]}"))
 		d.b.write("orders")
@@ -415,7 +415,7 @@ func TestLostStateTopicWithOnlyRunTimeRoutesIsRepaired(t *testing.T) {
 		d.mirror()
 		d.run("wait", "promote --yes --topics orders", "failback --yes", "wait --topics orders", "backup --file "+d.backup)
 		lose := func() {
-			d.stop()
+			d.Stop()
 			d.a.deleteTopic(stateTopic)
 			d.mirror("--await-restore")
 			d.awaitOutput("causeway restore", "status")

@@ -2,49 +2,27 @@ package operations
 
 import (
 	"encoding/json"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
-	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kit/brokers"
-	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
-	"github.com/causeway-mirror/causeway/test/kit/simulation"
+	"github.com/causeway-mirror/causeway/test/kit/testbed"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // newThreeBrokers starts a cluster with three brokers. Its address lists all of them.
 func (d *deployment) newThreeBrokers(combinedQuorum bool) (*cluster, *brokers.Cluster) {
 	d.t.Helper()
-	ip := d.nextIP()
-	addresses := [brokers.Count]string{ip + ":9092", ip + ":9093", ip + ":9094"}
-	private := simulation.NewNetwork()
-	listen := func(_, _ string) (net.Listener, error) { return private.Listen(simulation.Apps, addresses[0]), nil }
-	dialBackend := private.Host(simulation.Apps).Dial
-	ctx := program.WithHost(d.t.Context(), program.Host{Dial: dialBackend})
-	fake, err := embedded.NewCluster(ctx, kfake.NumBrokers(1), kfake.ClusterID(ip), kfake.ListenFn(listen))
-	require.NoError(d.t, err)
-	d.t.Cleanup(fake.Close)
-
-	front := brokers.Start(brokers.Config{
-		Network:        d.network,
-		Host:           ip,
-		Addresses:      addresses,
-		CombinedQuorum: combinedQuorum,
-		Dial: func() (net.Conn, error) {
-			return private.Dial(simulation.Apps, addresses[0], func(*simulation.Conn) {})
-		},
-		Elected: func(topic string, partition int32) { _ = fake.MoveTopicPartition(topic, partition, 0) },
+	addresses := [brokers.Count]string{d.bed.FreeAddress(), d.bed.FreeAddress(), d.bed.FreeAddress()}
+	front, fake := d.bed.StartThreeBrokers(testbed.ThreeBrokers{
+		Host: addresses[0], Addresses: addresses, CombinedQuorum: combinedQuorum, LeaderEpochs: true,
 	})
-	d.t.Cleanup(front.Close)
-	site := kafkatest.NewSite(d.t, addresses[:], kgo.Dialer(d.network.Host(simulation.Apps).Dial))
+	site := d.bed.Connect(addresses[:]...)
 	return &cluster{Cluster: fake, Site: site, t: d.t, address: strings.Join(addresses[:], ",")}, front
 }
 
@@ -145,7 +123,7 @@ func TestProcessStartsWhileTheFirstBootstrapAddressIsFrozen(t *testing.T) {
 		loss := &brokerLoss{deployment: d}
 		first := d.start("--topics orders")
 		first.run("wait")
-		first.stop()
+		first.Stop()
 		source.Freeze(0)
 		target.Freeze(0)
 		testkit.Sleep(t.Context(), 2*brokers.SessionTimeout)

@@ -2,17 +2,14 @@ package operations
 
 import (
 	"fmt"
-	"net"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
-	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
-	"github.com/causeway-mirror/causeway/test/kit/simulation"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
@@ -26,19 +23,17 @@ type cluster struct {
 	written int // the number of records that write has produced
 }
 
-// newCluster starts a cluster. Its default ID is its address.
+// newCluster starts a cluster. Its address is also its host and its default ID.
 func (d *deployment) newCluster(options ...kfake.Opt) *cluster {
 	d.t.Helper()
-	address := d.nextIP() + ":9092"
-	listen := func(_, _ string) (net.Listener, error) { return d.network.Listen(address, address), nil }
-	defaults := []kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(address), kfake.ListenFn(listen)}
+	address := d.bed.FreeAddress()
+	fake := d.bed.StartCluster(address, address, options...)
+	return &cluster{Cluster: fake, Site: d.bed.Connect(address), t: d.t, address: address}
+}
 
-	dial := d.network.Host(simulation.Apps).Dial
-	ctx := program.WithHost(d.t.Context(), program.Host{Dial: dial}) // the cluster connects to itself to read its logs
-	fake, err := embedded.NewCluster(ctx, append(defaults, options...)...)
-	require.NoError(d.t, err)
-	d.t.Cleanup(fake.Close)
-	return &cluster{Cluster: fake, Site: kafkatest.NewSite(d.t, []string{address}, kgo.Dialer(dial)), t: d.t, address: address}
+// secondAddress returns another address of the same broker.
+func (c *cluster) secondAddress() string {
+	return strings.Replace(c.address, "127.0.0.1", "localhost", 1)
 }
 
 // create creates topics with two partitions.

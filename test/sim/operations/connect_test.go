@@ -39,7 +39,7 @@ func TestCutoversNameTheConnectorsThatUseTheClusterThatIsLeft(t *testing.T) {
 		requireNamed("promote --to source --dry-run", "uses-b", "uses-a")
 
 		d.run("promote --reverse --to source --yes", "wait")
-		d.stop()
+		d.Stop()
 		d.a.Close()
 		d.start(flags)
 		d.awaitExit(exitOK, "failover --to target --dry-run")

@@ -306,7 +306,7 @@ func TestRouteWithManyTopicsStartsAndFailsOver(t *testing.T) {
 
 		d.a.Close()
 		d.run("failover --yes --timeout 10m")
-		d.stop()
+		d.Stop()
 		d.start("--topics team.*")
 		d.awaitOutput(last, "failover --to target --yes -o json") // the stored report
 	})

@@ -1,12 +1,10 @@
 package operations
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -20,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kit/harness"
 	"github.com/causeway-mirror/causeway/test/kit/simulation"
+	"github.com/causeway-mirror/causeway/test/kit/testbed"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
@@ -29,8 +28,6 @@ const (
 	stateTopic = "__causeway-state-causeway"
 	// unreachable is an address at which nothing listens.
 	unreachable = "10.9.9.9:9092"
-	// aliasOfA is a second address of cluster a.
-	aliasOfA = "alias:9092"
 )
 
 // The exit codes of the CLI.
@@ -45,8 +42,7 @@ type deployment struct {
 	*process
 
 	t       *testing.T
-	network *simulation.Network
-	hosts   int
+	bed     *testbed.Testbed
 	a, b, c *cluster
 	// stateDir is the state directory of new processes. If it is empty, they keep their state in Kafka.
 	stateDir string
@@ -64,7 +60,7 @@ func simulate(t *testing.T, test func(*testing.T, *deployment)) {
 func simulateShort(t *testing.T, test func(*testing.T, *deployment)) {
 	t.Helper()
 	simulation.Test(t, func(t *testing.T) {
-		d := &deployment{t: t, network: simulation.NewNetwork(), backup: filepath.Join(t.TempDir(), "backup.json")}
+		d := &deployment{t: t, bed: testbed.New(t), backup: filepath.Join(t.TempDir(), "backup.json")}
 		d.a = d.newCluster()
 		d.b = d.newCluster()
 		d.c = d.newCluster()
@@ -80,11 +76,6 @@ func simulateEach[Row any](t *testing.T, rows map[string]Row, test func(*testing
 			simulate(t, func(t *testing.T, d *deployment) { test(t, d, row) })
 		})
 	}
-}
-
-func (d *deployment) nextIP() string {
-	d.hosts++
-	return fmt.Sprint("127.0.1.", d.hosts)
 }
 
 func (d *deployment) useStateDir() { d.stateDir = filepath.Join(d.t.TempDir(), "state") }
@@ -109,7 +100,7 @@ func (d *deployment) config(text string) string { return " --config " + d.file(t
 // routes returns the flag --config for a file with the clusters a, b and c, a list of routes, and more sections.
 func (d *deployment) routes(routes string, more ...string) string {
 	clusters := fmt.Sprintf("clusters: {a: {bootstrap: [%q]}, alias: {bootstrap: [%q]}, b: {bootstrap: [%q]}, c: {bootstrap: [%q]}}",
-		d.a.address, aliasOfA, d.b.address, d.c.address)
+		d.a.address, d.a.secondAddress(), d.b.address, d.c.address)
 	return d.config(strings.Join(append(more, clusters, "routes: ["+routes+"]"), "\n"))
 }
 
@@ -131,26 +122,16 @@ func (d *deployment) startRoutes(routes string, more ...string) *process {
 // startWith starts `causeway run`, and waits until its API responds or the process has exited.
 func (d *deployment) startWith(flags string) *process {
 	d.t.Helper()
-	ip := d.nextIP()
-	host := d.network.Host(ip)
-	p := &process{t: d.t, operator: host, address: ip + ":8080"}
-	host.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-		return p.operator.Dial(ctx, network, strings.Replace(address, aliasOfA, d.a.address, 1))
-	}
+	p := &process{t: d.t, bed: d.bed, address: d.bed.FreeAddress()}
 
 	// The memory limit applies to the whole test, and near that limit the garbage collector would use all the time.
-	line := "run --memory 2GiB --listen " + p.address + " " + flags
+	line := "causeway run --memory 2GiB --listen " + p.address + " " + flags
 	if d.stateDir != "" {
 		line += " --state " + d.stateDir
 	}
-	testkit.KeepLog(d.t, ip, p.log.String)
-	p.Process = host.Start(&p.log, strings.Fields(line)...)
-	d.t.Cleanup(func() {
-		p.Terminate()
-		p.Wait()
-	})
+	p.Process = d.bed.Start(p.address, strings.Fields(line)...)
 
-	testkit.AwaitTrue(d.t, func() bool { return p.exited() || p.get("/healthz").Status == http.StatusOK })
+	testkit.AwaitTrue(d.t, func() bool { return !p.Running() || p.get("/healthz").Status == http.StatusOK })
 	d.process = p
 	return p
 }
@@ -158,41 +139,24 @@ func (d *deployment) startWith(flags string) *process {
 // requireEqual requires that a and b have the same records. The command gets no API, so no known gap excuses a difference.
 func (d *deployment) requireEqual(topics string) {
 	d.t.Helper()
-	d.operator.Run(d.t.Context(), strings.Fields("verify --topics "+topics+d.aToB())...).OK(d.t)
+	d.bed.Run(strings.Fields("verify --topics " + topics + d.aToB())...).OK(d.t)
 }
 
 // process is a process of `causeway run`.
 type process struct {
-	*simulation.Process
+	*testbed.Process
 
-	t        *testing.T
-	operator simulation.Host
-	address  string // of the API
-	log      testkit.Buffer
-}
-
-func (p *process) exited() bool {
-	select {
-	case <-p.Exited():
-		return true
-	default:
-		return false
-	}
-}
-
-// stop sends SIGTERM, and requires the exit code 0.
-func (p *process) stop() {
-	p.t.Helper()
-	p.Terminate()
-	require.Equal(p.t, exitOK, p.Wait())
+	t       *testing.T
+	bed     *testbed.Testbed
+	address string // of the API
 }
 
 // awaitFailure waits until the process has exited with code 1, and returns its log.
 func (p *process) awaitFailure() string {
 	p.t.Helper()
-	testkit.AwaitTrue(p.t, p.exited, "the process is still running")
+	testkit.AwaitTrue(p.t, func() bool { return !p.Running() }, "the process is still running")
 	require.Equal(p.t, exitFailure, p.Wait())
-	return p.log.String()
+	return p.Log()
 }
 
 // try runs a command against the process. No word of the command line can have a space.
@@ -201,7 +165,7 @@ func (p *process) try(line string) harness.Result {
 	if args[0] != "check" { // it reads only the clusters
 		args = append(args, "--api", p.address)
 	}
-	return p.operator.Run(p.t.Context(), args...)
+	return p.bed.Run(args...)
 }
 
 // exits runs a command, requires an exit code, and returns the standard output followed by the standard error.
@@ -264,7 +228,7 @@ func (p *process) awaitCondition(code status.Code, flags ...string) {
 // awaitLog waits until the log contains a text at least n times.
 func (p *process) awaitLog(text string, n int) {
 	p.t.Helper()
-	testkit.AwaitTrue(p.t, func() bool { return strings.Count(p.log.String(), text) >= n }, "the log lacks %s", text)
+	testkit.AwaitTrue(p.t, func() bool { return strings.Count(p.Log(), text) >= n }, "the log lacks %s", text)
 }
 
 // awaitStatusOf waits until the status of one direction contains a text.
@@ -280,8 +244,7 @@ func (p *process) get(path string) harness.Response { return p.send(http.MethodG
 func (p *process) send(method, path string) harness.Response {
 	request, err := http.NewRequestWithContext(p.t.Context(), method, "http://"+p.address+path, http.NoBody)
 	require.NoError(p.t, err)
-	client := http.Client{Transport: &http.Transport{DialContext: p.operator.Dial, DisableKeepAlives: true}}
-	response, err := client.Do(request)
+	response, err := p.bed.HTTPClient().Do(request)
 	if err != nil {
 		return harness.Response{Request: path, Body: err.Error()}
 	}

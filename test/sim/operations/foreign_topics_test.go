@@ -59,7 +59,7 @@ func TestTargetTopicOfAnotherOwnerIsNotChanged(t *testing.T) {
 			testkit.Sleep(t.Context(), time.Minute)
 			require.Contains(t, d.run("status -o json"), status.TopicOnBothClusters)
 			require.Equal(t, []int64{1, 0}, d.b.EndOffsets("logs"))
-			d.stop()
+			d.Stop()
 		}
 	})
 }
@@ -82,7 +82,7 @@ func TestStartLatestContinuesAfterAnotherMirror(t *testing.T) {
 }
 
 func (d *deployment) check(flags string) harness.Result {
-	return d.network.Host(d.nextIP()).Run(d.t.Context(), strings.Fields("check"+d.aToB()+flags)...)
+	return d.bed.Run(strings.Fields("check" + d.aToB() + flags)...)
 }
 
 // expire deletes all records of a topic.

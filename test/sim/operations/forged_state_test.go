@@ -36,7 +36,7 @@ func newForgery(d *deployment, file string) forgery {
 
 func (f forgery) restart(file string) {
 	if f.process != nil {
-		f.stop()
+		f.Stop()
 	}
 	f.start("--topics orders --exclude salaries --id w" + f.config(file))
 }

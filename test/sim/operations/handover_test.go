@@ -70,7 +70,7 @@ func TestReloadHandsATopicOverWithItsACLs(t *testing.T) {
 		require.NoError(t, err)
 		d.b.awaitACLs(readsOf("billing", "orders"), 0)
 		d.b.awaitACLs(readsOf("auditor", "audit"), 2)
-		require.NotContains(t, d.log.String(), string(events.PartitionHalted))
+		require.NotContains(t, d.Log(), string(events.PartitionHalted))
 	})
 }
 
@@ -163,7 +163,7 @@ func TestRunTimeRoutesOutlastARenameOfTheirClusters(t *testing.T) {
 		d.run("routes add wave --source a --target b --topics audit --like ab",
 			"routes add plain --source a --target b --topics clicks", "wait",
 			"promote --reverse --to b --route wave --yes", "promote --to b --route plain --yes")
-		d.stop()
+		d.Stop()
 
 		d.startWith(d.config(fmt.Sprintf("clusters: {x: {bootstrap: [%q]}, y: {bootstrap: [%q]}}\n"+
 			"routes: [{name: xy, source: x, target: y, topics: {include: [orders]}}]", d.a.address, d.b.address)))
@@ -193,7 +193,7 @@ func TestRollingRestartRenamesARouteThatMirrorsBack(t *testing.T) {
 
 		for _, name := range []string{"new", "old"} {
 			for i := range processes {
-				processes[i].stop()
+				processes[i].Stop()
 				processes[i] = d.startRoutes(file(name))
 				d.a.write("audit", "logs")
 				d.b.write("orders")

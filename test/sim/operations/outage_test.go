@@ -18,10 +18,10 @@ import (
 // All timers have their default values. The state is on the target, unless the row uses a state directory.
 func TestC28FailureIsReportedWithin30Seconds(t *testing.T) {
 	source := func(state simulation.LinkState) func(*deployment) {
-		return func(d *deployment) { d.network.Set(d.a.address, "*", state) }
+		return func(d *deployment) { d.bed.Network.Set(d.a.address, "*", state) }
 	}
 	target := func(state simulation.LinkState) func(*deployment) {
-		return func(d *deployment) { d.network.Set(d.b.address, "*", state) }
+		return func(d *deployment) { d.bed.Network.Set(d.b.address, "*", state) }
 	}
 	denyWrites := func(d *deployment) {
 		d.b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1})
@@ -72,14 +72,14 @@ func TestC13ShutdownTimeoutLimitsAShutdownDuringAnOutage(t *testing.T) {
 		d.start("--topics orders" + d.config("worker: {commit_interval: 1h, shutdown_timeout: "+timeout.String()+"}")).run("wait")
 
 		// The shutdown has a batch in flight, and must store a checkpoint and an event.
-		d.network.Set(d.b.address, "*", simulation.Hanging)
+		d.bed.Network.Set(d.b.address, "*", simulation.Hanging)
 		d.a.Produce("orders", "in flight")
 		d.awaitCondition(status.TargetUnreachable)
-		d.network.Set(d.a.address, "*", simulation.Hanging)
+		d.bed.Network.Set(d.a.address, "*", simulation.Hanging)
 
 		signaled := time.Now()
-		d.stop()
+		d.Stop()
 		require.Less(t, time.Since(signaled), timeout+margin)
-		require.Contains(t, d.log.String(), events.DrainIncomplete, "the shutdown had nothing to wait for")
+		require.Contains(t, d.Log(), events.DrainIncomplete, "the shutdown had nothing to wait for")
 	})
 }

@@ -28,7 +28,7 @@ func simulateOverlap(t *testing.T, test func(*testing.T, *deployment)) {
 func (d *deployment) restartWith(routes ...string) {
 	d.t.Helper()
 	if d.process != nil {
-		d.stop()
+		d.Stop()
 	}
 	routes = append(routes,
 		"{name: base, source: a, target: b, topics: {include: [orders]}}",

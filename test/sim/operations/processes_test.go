@@ -42,7 +42,7 @@ func TestRunRefusesAProcessOfAnotherDeployment(t *testing.T) {
 			require.Contains(t, d.start(flags).awaitFailure(), named)
 		}
 		first.awaitProbe("/readyz")
-		first.stop()
+		first.Stop()
 	})
 }
 
@@ -52,7 +52,7 @@ func TestRunRefusesTheStateDirectoryOfAnotherRoute(t *testing.T) {
 		d.a.create("orders")
 		d.a.write("orders")
 		d.start("--topics orders").run("wait")
-		d.stop()
+		d.Stop()
 		for key, flags := range map[string]string{
 			"route.target.bootstrap": "--target " + d.c.address,
 			"route.topics.rename":    "--target " + d.b.address + " --rename x.{topic}",
@@ -94,10 +94,10 @@ server:
 		require.Nil(t, d.b.TopicInfo(stateTopic))
 		require.Equal(t, http.StatusUnauthorized, follower.get(api.ReportPath).Status, "the worker's API needs the token too")
 
-		leader.stop()
+		leader.Stop()
 		follower.awaitOutput(string(status.StatePaused), "topics list"+asOperator)
 		follower.awaitOutput(`"actor": "on-call"`, "events -o json"+asViewer) // the old leader has stored the event
-		follower.stop()
+		follower.Stop()
 	})
 }
 
@@ -124,7 +124,7 @@ func TestRunKeepsMirroringDespiteAForeignRecordAndARejectedCheckpoint(t *testing
 		d.awaitCondition(status.StateWriteRejected)
 		require.NotContains(t, d.try("status -o json").Stdout, `"code": "`+status.StateUnavailable)
 		fault.Remove()
-		d.stop()
+		d.Stop()
 	})
 }
 
@@ -161,8 +161,8 @@ func TestRunReportsAnUnusableStateTopicAndRecovers(t *testing.T) {
 		setPolicy("compact")
 		first.awaitProbe("/readyz")
 		second.awaitProbe("/readyz")
-		second.stop()
-		first.stop()
+		second.Stop()
+		first.Stop()
 	})
 }
 
@@ -173,7 +173,7 @@ func TestRunAndCheckNameTheMissingACLOfTheStateTopic(t *testing.T) {
 		d.b = d.newCluster(kfake.EnableSASL(), kfake.EnableACLs(), kfake.User("PLAIN", "mirror", "s3cret"))
 		flags := " --topics orders" + d.config("route: {target: {sasl: {mechanism: PLAIN, username: mirror, password: s3cret}}}")
 		d.start(flags).awaitProblem(missing)
-		d.stop()
+		d.Stop()
 		require.Contains(t, d.refused("check --name causeway"+d.aToB()+flags), missing)
 	})
 }
@@ -185,14 +185,14 @@ func TestStateTopicGetsANameThatTheTargetAllows(t *testing.T) {
 		d.b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Topic: stateTopic, Err: kerr.InvalidTopicException, Count: -1})
 		flags := " --name causeway --topics .*" + d.aToB()
 		command := func(line string) string {
-			result := d.network.Host(simulation.Apps).Run(t.Context(), strings.Fields(line)...)
+			result := d.bed.Run(strings.Fields(line)...)
 			require.Equal(t, exitOK, result.Code, result)
 			return result.Stdout
 		}
 		require.Contains(t, command("check"+flags), strconv.Quote(alternative))
 
 		d.start("--topics .*").awaitProbe("/readyz")
-		d.stop()
+		d.Stop()
 		require.NotNil(t, d.b.TopicInfo(alternative))
 		require.Nil(t, d.b.TopicInfo("causeway-state-other"))
 		require.Contains(t, command("check"+flags), strconv.Quote(alternative))
@@ -210,7 +210,7 @@ func TestCheckReportsAnOfflineGroupCoordinator(t *testing.T) {
 			missing := []kmsg.FindCoordinatorResponseCoordinator{{NodeID: -1, ErrorCode: kerr.CoordinatorNotAvailable.Code}}
 			return &kmsg.FindCoordinatorResponse{Version: r.GetVersion(), Coordinators: missing}, nil, true
 		})
-		result := d.network.Host(simulation.Apps).Run(t.Context(), strings.Fields("check --topics orders"+d.aToB())...)
+		result := d.bed.Run(strings.Fields("check --topics orders" + d.aToB())...)
 		require.Equal(t, exitFailure, result.Code)
 		require.Regexp(t, `(?m)^error +group coordinator "`+stateTopic, result.Stdout)
 	})
@@ -265,13 +265,13 @@ func TestRunRetriesAnUnreachableSource(t *testing.T) {
 		d.useStateDir()
 		d.a.create("orders")
 		d.a.write("orders")
-		d.network.Set(d.a.address, "*", simulation.Refused)
+		d.bed.Network.Set(d.a.address, "*", simulation.Refused)
 		d.start("--topics orders").requireNotReady(d.a.address)
 		require.NoError(t, d.get("/healthz").Err())
 
-		d.network.Set(d.a.address, "*", simulation.Up)
+		d.bed.Network.Set(d.a.address, "*", simulation.Up)
 		d.run("wait --topic orders")
-		d.stop()
+		d.Stop()
 	})
 }
 
@@ -338,7 +338,7 @@ func TestRunReloadsOnSIGHUP(t *testing.T) {
 		path := d.file("route: {topics: {include: [orders]}}")
 		d.start("--exclude secret --config " + path).run("wait")
 		reload := func(topics string, outcome events.Type, successful int) {
-			before := strings.Count(d.log.String(), string(outcome))
+			before := strings.Count(d.Log(), string(outcome))
 			require.NoError(t, os.WriteFile(path, []byte("route: {topics: {"+topics+"}}"), 0o600))
 			d.Hangup()
 			d.awaitLog(string(outcome), before+1)

@@ -41,7 +41,7 @@ func TestImpossibleFailbackLimitsTheReadiness(t *testing.T) {
 			return
 		}
 
-		d.network.Set(d.a.address, "*", simulation.Refused)
+		d.bed.Network.Set(d.a.address, "*", simulation.Refused)
 		testkit.Sleep(t.Context(), 15*time.Minute)
 		require.Contains(t, d.run("failover --to b --dry-run"), string(status.FailbackImpossible))
 		d.run("failover --to b --yes")

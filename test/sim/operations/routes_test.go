@@ -9,7 +9,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/kit/simulation"
 )
 
 func TestCommandsCoverAllRoutes(t *testing.T) {
@@ -58,7 +57,7 @@ func TestCommandsCoverAllRoutes(t *testing.T) {
 		d.refused("status")
 		require.Contains(t, d.refused("wait --timeout 0s"), "route extra")
 
-		d.stop()
+		d.Stop()
 		d.a.write("payments")
 		d.refused("verify" + file)
 		d.run("verify --route ab --topics orders" + file)
@@ -110,7 +109,7 @@ func TestImportedFlowsInBothDirectionsAreHealthy(t *testing.T) {
 		d.b.create("heartbeats-app", "AUDIT.INTERNAL")
 		properties := d.file("clusters=a,b\nenabled=true\ntopics=.*\nreplication.factor=1\nsync.topic.acls.enabled=false\n" +
 			"a.bootstrap.servers=" + d.a.address + "\nb.bootstrap.servers=" + d.b.address)
-		imported := d.network.Host(simulation.Apps).Run(t.Context(), "config", "import", "--mirrormaker2", properties)
+		imported := d.bed.Run("config", "import", "--mirrormaker2", properties)
 		d.startWith(d.config(imported.OK(t)))
 		d.run("wait")
 		require.NotContains(t, d.try("status -o json").Stdout, "topic_pattern")
@@ -126,7 +125,7 @@ func TestOnlyRouteIsRenamedByARestart(t *testing.T) {
 			d.startRoutes("{name: " + name + ", source: a, target: b, topics: {include: [orders]}}")
 			d.run("wait")
 			d.requireEqual("orders")
-			d.stop()
+			d.Stop()
 		}
 
 		d.a = d.newCluster() // a topic of the same name on another source belongs to another deployment
@@ -143,7 +142,7 @@ func TestRenamedRouteKeepsItsStartAndTheChangesOfOperators(t *testing.T) {
 		d.a.write(topics...)
 		d.startRoutes("{name: old" + settings)
 		d.run("wait", "topics add manual", "wait", "topics remove --yes x-removed", "topics pause x-paused")
-		d.stop()
+		d.Stop()
 
 		d.a.create("x-new")
 		d.a.addPartition("x-grows")
@@ -175,7 +174,7 @@ func TestPromotionOutlastsARename(t *testing.T) {
 		d.a.write("orders", "clicks")
 		d.startRoutes("{name: old" + settings)
 		d.run("wait", "promote --yes --topics orders", "backup --file "+d.backup)
-		d.stop()
+		d.Stop()
 		d.a.write("orders", "clicks")
 		d.startRoutes("{name: new" + settings)
 		d.awaitCondition(status.Promoted)
@@ -183,7 +182,7 @@ func TestPromotionOutlastsARename(t *testing.T) {
 		d.refused("restore --route new " + d.backup) // the backup has the old name
 
 		// A route that selects only the promoted topic is no rename.
-		d.stop()
+		d.Stop()
 		d.startRoutes(routeOf("ab", "orders") + ", {name: rest, source: a, target: b, topics: {include: [clicks]}}")
 		d.awaitCondition(status.RouteConflict, "--route ab")
 		d.run("topics remove --yes orders --route ab") // the command that the condition names

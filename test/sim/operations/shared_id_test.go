@@ -65,7 +65,7 @@ func TestVerifyCannotCompareAFanInOfTwoDeployments(t *testing.T) {
 		}
 		d.c.awaitCount("orders", d.a.count("orders")+d.b.count("orders"))
 		for _, source := range []*cluster{d.a, d.b} {
-			result := d.operator.Run(t.Context(), "verify", "--source", source.address, "--target", d.c.address, "--topics", "orders")
+			result := d.bed.Run("verify", "--source", source.address, "--target", d.c.address, "--topics", "orders")
 			require.Equal(t, exitIncomparable, result.Code, "%s", result)
 			require.Contains(t, result.Stderr, "fan-in")
 		}

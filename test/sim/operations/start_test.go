@@ -52,7 +52,7 @@ func (d *deployment) requireEachOnce(topic string) {
 
 // checkStart runs `causeway check`, and returns the severities of its findings about route.start.
 func (d *deployment) checkStart(flags string) (severities []string) {
-	checked := d.network.Host(d.nextIP()).Run(d.t.Context(), strings.Fields("check"+d.aToB()+flags)...)
+	checked := d.bed.Run(strings.Fields("check" + d.aToB() + flags)...)
 	for line := range strings.Lines(checked.Stdout) {
 		if words := strings.Fields(line); len(words) > 1 && words[1] == "route.start" {
 			severities = append(severities, words[0])
@@ -87,7 +87,7 @@ func TestStartAtGroupContinuesAnotherMirror(t *testing.T) {
 		require.Contains(t, d.refused("verify --topics orders"+d.aToB()+file), "route.start")
 
 		// The group is not needed any more, not even for new topics and partitions.
-		d.stop()
+		d.Stop()
 		_, err := d.a.Admin.DeleteGroup(t.Context(), oldGroup)
 		require.NoError(t, err)
 		d.a.create("orders-new")
@@ -269,10 +269,10 @@ func TestStartAtGroupDoesNotRepeatTheCopyAfterTheStateIsLost(t *testing.T) {
 		d.a.write("orders")
 		d.useStateDir()
 		d.start(atGroup).run("wait")
-		d.stop()
+		d.Stop()
 		d.useStateDir()
 		d.start(atGroup).awaitCondition(status.CheckpointMissing)
-		d.stop()
+		d.Stop()
 		d.a.write("orders")
 		d.start(atTarget)
 		d.requireEachOnce("orders")
@@ -337,7 +337,7 @@ func TestStartTargetCopiesNoPartitionAgain(t *testing.T) {
 		d.refused("partitions reset --yes --topic orders --partition 0 --to target")
 		require.Equal(t, before, d.b.count("orders"))
 
-		d.stop()
+		d.Stop()
 		d.a.write("orders")
 		d.start(atGroup).run("wait")
 		require.Equal(t, before+4, d.b.count("orders"))

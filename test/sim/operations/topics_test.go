@@ -29,8 +29,8 @@ func TestRunMirrorsStopsAndResumes(t *testing.T) {
 			require.Contains(t, excluded, "secret")
 			require.Contains(t, excluded, "absent")
 			d.requireNotReady("absent")
-			d.stop()
-			require.Contains(t, d.log.String(), "absent", "a configured topic that does not exist causes a warning")
+			d.Stop()
+			require.Contains(t, d.Log(), "absent", "a configured topic that does not exist causes a warning")
 
 			d.requireEqual("orders --rename source.{topic}")
 			require.Equal(t, d.a.count("orders"), d.b.count("source.orders"), "each record once, over every restart")
@@ -59,8 +59,8 @@ func TestEveryAdminCommandWorksWithAStateDirectory(t *testing.T) {
 		d.run("restore "+d.backup, "topics remove --yes clicks", "wait", "partitions pause --topic orders --partition 1",
 			"partitions reset --yes --topic orders --partition 1 --to earliest")
 		require.Contains(t, d.run("events"), events.CheckpointOverridden, "a paused partition is reset at once")
-		d.stop()
-		require.NotContains(t, d.log.String(), events.WorkerLost)
+		d.Stop()
+		require.NotContains(t, d.Log(), events.WorkerLost)
 
 		d.a.write("audit")
 		d.start(flags)
@@ -82,7 +82,7 @@ func TestMistakesOfAnOperatorChangeNothing(t *testing.T) {
 		d.refused("topics remove --yes ordrs")
 		require.NotContains(t, d.run("backup"), "ordrs", "a rejected removal does not exclude the topic")
 
-		offered := d.operator.Run(t.Context(), "__complete", "topics", "add", "--api", d.address, "").OK(t)
+		offered := d.bed.Run("__complete", "topics", "add", "--api", d.address, "").OK(t)
 		require.Contains(t, offered, "audit")
 		require.NotContains(t, offered, stateTopic)
 	})
@@ -208,7 +208,7 @@ func TestPartitionsAreAddedOnlyAsConfiguredAndWithAnEvent(t *testing.T) {
 		require.NoError(t, d.b.CreateTopic("orders", 1, nil))
 		flags := d.config("route: {topics: {include: [orders], partition_mismatch: " + row.mismatch + "}}")
 		d.start(flags).run("wait")
-		d.stop()
+		d.Stop()
 		d.start(flags).run("wait") // the event must have been stored
 
 		require.Len(t, d.b.PartitionInfos("orders"), row.partitions)
