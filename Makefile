@@ -18,11 +18,8 @@ FUZZER   := bin/schemathesis-4.32.5/bin/st
 
 SUITE    := $(GO) run ./test/cmd/suite
 
-# Benchmark only packages that have benchmarks, which saves link time.
-BENCHED = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
-
 .DEFAULT_GOAL := help
-.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos kafka kafka-if-possible lint vulnerabilities fmt race fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-files chart-lint image image-buildah kubernetes clean
+.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos kafka lint vulnerabilities fmt race fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-files chart-lint image image-buildah kubernetes clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -44,7 +41,7 @@ ui-check: $(UI)/node_modules ## check the web UI sources against openapi.yaml, a
 
 screenshots: $(UI)/node_modules ## save every view of the web UI in bin/screenshots, and update docs/images (needs chromium)
 	chromium --version
-	CAUSEWAY_PICTURES=$(CURDIR)/bin/screenshots CAUSEWAY_CHECKS=screenshot $(GO) test -vet=off -count=1 -p 1 -run InBrowser ./test/real/ui ./test/real/walkthrough
+	CAUSEWAY_PICTURES=$(CURDIR)/bin/screenshots CAUSEWAY_CHECKS=screenshot CAUSEWAY_LONG=1 $(GO) test -vet=off -count=1 -p 1 -run InBrowser ./test/real/ui ./test/real/walkthrough
 	cp $(patsubst docs/images/%,bin/screenshots/%,$(wildcard docs/images/*.png)) docs/images
 
 $(UI)/node_modules: $(UI)/package-lock.json
@@ -58,33 +55,34 @@ demo: build ## try a failover and the return in the browser, with in-memory clus
 trial: build ## build the programs, and the in-memory cluster that the tutorials use
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -o bin/trial-kafka ./test/cmd/trial-kafka
 
-# Together, test and test-integration run every test; see test/cmd/suite.
-test: kafka-if-possible ## run the unit tests, the journeys, one lifecycle scenario of each class, and the core guarantees on real brokers (needs java, and mvn the first time)
+# Without the jars, the tests on real brokers are skipped. The suite lists them, and fails if CI=true.
+KAFKALIBS_IF_POSSIBLE := -$(GO) run ./test/cmd/kafkalibs >/dev/null
+
+# No test runs in both test and test-integration; see test/cmd/suite.
+test: ## run the unit tests, the journeys, one lifecycle scenario of each class, and the core guarantees on real brokers (needs java, and mvn the first time)
+	$(KAFKALIBS_IF_POSSIBLE) default
 	$(SUITE) default $(PKG)
 
-test-integration: kafka-if-possible ## run the other tests: all lifecycle regressions, scripted cutovers, broker faults, TLS and SASL, Java Helix, old brokers, browser, documented commands
+test-integration: ## run the other tests outside test/nightly, a sample of the lifecycle regressions, and selected tests with the race detector
+	$(KAFKALIBS_IF_POSSIBLE) integration
 	$(SUITE) integration $(PKG)
 
 test-short: ## run the unit tests: no JVM, no simulation; Go caches their results
 	$(GO) test -short $(PKG)
 
-test-long: kafka-if-possible ## run the tests of all tiers at full length
+test-long: ## run the nightly tier: every test at full size, and the targets race and bench; it must pass before a release
+	$(KAFKALIBS_IF_POSSIBLE) long
 	$(SUITE) long $(PKG)
 
 # The same seed gives the same fault schedule, but the exact timing depends on the machine.
-chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), with CHAOS_BACKEND (zookeeper or kafka) and optional CHAOS_SEED and CHAOS_OFFSETS=1; logs go to bin/chaos
+chaos: ## run a cluster under random faults for CHAOS_FOR (10m), with CHAOS_BACKEND (zookeeper or kafka) and optional CHAOS_SEED and CHAOS_OFFSETS=1; logs go to bin/chaos
+	$(KAFKALIBS_IF_POSSIBLE) default
 	@mkdir -p bin/chaos
 	CHAOS_FOR=$(CHAOS_FOR) CHAOS_BACKEND=$(CHAOS_BACKEND) $(GO) test -run '^TestChaos' -v -count=1 -timeout 24h -artifacts -outputdir $(CURDIR)/bin/chaos ./test/nightly/chaos
 
 kafka: ## download the Kafka, Helix and application jars (Maven Central) and librdkafka (PyPI) for tests into CAUSEWAY_KAFKA_HOME (default: user cache)
-	$(GO) run ./test/cmd/kafkalibs
+	$(GO) run ./test/cmd/kafkalibs long
 
-# Without the jars, the tests on real brokers are skipped. The suite lists them, and fails if CI=true.
-kafka-if-possible:
-	-$(GO) run ./test/cmd/kafkalibs >/dev/null
-
-# Use one linter cache per checkout. A shared cache returns paths from other checkouts, which the exclusions do not match.
-lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 lint: $(LINT) ## check format, style and layers
 	$(GO) run ./test/cmd/layers
 	$(LINT) run ./...
@@ -102,7 +100,7 @@ vulnerabilities: ## check the programs and the web UI for dependencies with know
 	CGO_ENABLED=0 $(GO) -C test/cmd/tools/govulncheck tool govulncheck -C $(CURDIR) $(GOVULNCHECK_FLAGS) ./cmd/...
 	cd $(UI) && npm audit --omit=dev
 
-race: ## run the quick tests, which include client switches, with the race detector
+race: ## run the unit tests and the simulated cutovers with the race detector
 	$(SUITE) race $(PKG)
 
 fuzz: ## run every fuzz test for FUZZTIME (30s)
@@ -113,14 +111,14 @@ fuzz: ## run every fuzz test for FUZZTIME (30s)
 	done
 
 export CAUSEWAY_SCHEMATHESIS := $(CURDIR)/$(FUZZER)
-api-fuzzer: $(FUZZER) ## install schemathesis, with which test-integration fuzzes the REST API (needs python3)
+api-fuzzer: $(FUZZER) ## install schemathesis, with which test-long fuzzes the REST API (needs python3)
 
 $(FUZZER):
 	python3 -m venv $(dir $(FUZZER))..
 	$(dir $(FUZZER))pip install -q --disable-pip-version-check schemathesis==4.32.5
 
 bench: ## run every benchmark once as a smoke test
-	$(SUITE) bench $(BENCHED)
+	$(SUITE) bench $(PKG)
 
 bench-kafka: kafka ## run the comparison benchmarks on real brokers
 	$(GO) run ./test/bench

@@ -5,8 +5,13 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 1 * * *" # only the nightly run has the jobs "long" and "reproducible"
+    - cron: "17 1 * * *"
   workflow_call:
+    inputs:
+      long:
+        description: Also run the nightly tier
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -21,11 +26,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # See .ci/run for the contents of each job. "long" runs `make test-long`.
+        # See .ci/run for the contents of each job. "long" runs the nightly tier. The release workflow checks
+        # "reproducible" itself.
         job: >-
           ${{ fromJSON(github.event_name == 'schedule'
-          && '["lint", "test", "integration", "race", "vulnerabilities", "long", "reproducible"]'
-          || '["lint", "test", "integration", "race", "vulnerabilities"]') }}
+          && '["lint", "test", "integration", "vulnerabilities", "long", "reproducible"]'
+          || inputs.long && '["lint", "test", "integration", "vulnerabilities", "long"]'
+          || '["lint", "test", "integration", "vulnerabilities"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.job == 'long' && 360 || 60 }}
     steps:
@@ -56,6 +63,7 @@ jobs:
           path: |
             ~/.cache/causeway
             ~/.cache/go-build
+            ~/.cache/golangci-lint
             ~/go/pkg/mod
           key: ${{ matrix.job }}-${{ hashFiles('**/go.sum', 'go.mod', 'test/kit/kafkatest/libs.go', 'test/kit/switchtest/libraries.go', 'test/**/*.xml') }}
       - name: Run the checks as root # some tests mount file systems, create namespaces or run a kubelet

@@ -31,6 +31,8 @@ jobs:
   checks:
     needs: settings
     uses: ./.github/workflows/ci.yml
+    with:
+      long: true # only the nightly tier runs every test
 
   release:
     needs: [settings, checks]

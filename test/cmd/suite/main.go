@@ -1,11 +1,14 @@
 // Command suite runs one tier of the tests, or prints the report of a CI run:
 //
-//	suite default|integration|race|long|bench|chart [PACKAGE...]
+//	suite default|integration|long|race|bench|chart [PACKAGE...]
 //	suite report
 //
-// The tier default runs the unit tests and the core packages, and the tier integration runs all other tests (see plan.go).
-// For those two, suite builds the programs and starts the shared brokers once. It runs one `go test` command for each core,
-// and then runs the tests marked testkit.Alone one by one.
+// The tiers default, integration and long are `make test`, `make test-integration` and `make test-long`. The directory of a
+// package decides which of them runs its tests (see kindOf), and the marks of package testkit move single tests. The tier long
+// includes race and bench.
+//
+// For default and integration, suite builds the programs and starts the shared brokers once. It runs several `go test` commands
+// at the same time, and then runs the tests marked testkit.Alone one by one.
 //
 // A tier stores the output of `go test -json` in bin/test-results/TIER.json. Failed tests keep the logs of their
 // processes in bin/test-results/logs. With CI=true, a test that could not run fails the tier (see allowedSkips). Pass
@@ -14,30 +17,22 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"strings"
-	"sync"
 	"syscall"
-	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 const (
-	usage = "usage: suite default|integration|race|long|bench|chart [PACKAGE...], or suite report"
+	usage = "usage: suite default|integration|long|race|bench|chart [PACKAGE...], or suite report"
 
 	// resultsDir is relative to the root of the repository. .ci/run writes to it too.
 	resultsDir = "bin/test-results"
@@ -64,7 +59,7 @@ func main() {
 func runTier(name string, patterns []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	t, err := planTier(ctx, name, patterns)
+	packages, err := listPackages(ctx, patterns)
 	if err != nil {
 		return err
 	}
@@ -83,121 +78,58 @@ func runTier(name string, patterns []string) error {
 	defer events.Close()
 
 	r := &runner{
-		env:     append(os.Environ(), testkit.ResultsVariable+"="+dir),
+		env:     append(os.Environ(), environment(ctx, name, dir)...),
 		events:  events,
 		results: newResults(os.Stdout),
 	}
-	// Property tests use a fixed seed, except in the long tier. Otherwise a rare bug in unrelated code could fail a pull request.
-	if name != "long" && os.Getenv("RAPID_SEED") == "" {
-		r.env = append(r.env, "RAPID_SEED=1")
+	t, errPlan := r.plan(ctx, name, packages)
+	if len(t.together)+len(t.alone) == 0 {
+		return cmp.Or(errPlan, fmt.Errorf("no package in %v has tests of the tier %s", patterns, name))
 	}
 	errRun := r.run(ctx, t)
 	if ctx.Err() != nil {
 		return context.Cause(ctx) // every remaining job has failed
 	}
 	r.results.printSummary(os.Stdout)
-	return cmp.Or(r.results.verdict(os.Getenv("CI") == "true"), errRun)
+	return cmp.Or(r.results.verdict(os.Getenv("CI") == "true"), errRun, errPlan)
 }
 
-// runner runs the jobs of a tier, and collects their results.
-type runner struct {
-	env []string // the environment of the tests
-
-	mu      sync.Mutex
-	events  io.Writer // guarded by mu
-	results *results  // guarded by mu
+// plan returns the jobs of the named tier. With an error, it can still return jobs that are worth running.
+func (r *runner) plan(ctx context.Context, name string, packages []testPackage) (tier, error) {
+	switch name {
+	case "default":
+		return planDefault(packages), nil
+	case "integration":
+		notShort, err := r.findNotShort(ctx, packages)
+		return planIntegration(packages, notShort), err
+	case "long":
+		return planLong(packages), nil
+	case "race":
+		return tier{alone: raceJobs(packages)}, nil
+	case "bench":
+		return tier{alone: benchJobs(packages)}, nil
+	case "chart":
+		return tier{alone: []job{{dir: "test/real/chart", packages: []string{"..."}}}}, nil
+	default:
+		return tier{}, errors.New(usage)
+	}
 }
 
-func (r *runner) run(ctx context.Context, t tier) (err error) {
-	if t.shared {
-		programs, errDir := os.MkdirTemp("", "causeway-programs-")
-		if errDir != nil {
-			return fmt.Errorf("create the directory for the programs: %w", errDir)
-		}
-		defer os.RemoveAll(programs) // best effort
-		defer func() { err = errors.Join(err, kafkatest.StopShared()) }()
-		if err := r.prepare(ctx, programs); err != nil {
-			return err
-		}
-	}
-	errTogether := r.runJobs(ctx, t.together, runtime.GOMAXPROCS(0))
-	errAlone := r.runJobs(ctx, t.alone, 1)
-	return errors.Join(errTogether, errAlone)
-}
-
-// prepare builds the programs and starts the shared servers, and adds both to the environment of the tests.
-func (r *runner) prepare(ctx context.Context, programs string) error {
-	// The first build compiles the packages that all programs share. The others only link, which takes one core each.
-	if err := testkit.Build(ctx, "causeway", filepath.Join(programs, "causeway")); err != nil {
-		return err
-	}
-	var builds errgroup.Group
-	for _, name := range []string{"worker", "controller", "manager", testkit.ShortTimers} {
-		builds.Go(func() error { return testkit.Build(ctx, name, filepath.Join(programs, name)) })
-	}
-	if err := builds.Wait(); err != nil {
-		return err
-	}
-	r.env = append(r.env, testkit.ProgramsVariable+"="+programs)
-
-	kafkatest.UseBriefJVMs()
-	servers, err := kafkatest.StartShared() //nolint:contextcheck // the servers run until StopShared
-	if err != nil {
-		// Each package then tries to start its own servers. Its tests fail, or are skipped if Java is missing.
-		fmt.Fprintln(os.Stderr, "failed to start the shared brokers:", err)
-		return nil
-	}
-	r.env = append(r.env, servers)
-	return nil
-}
-
-// runJobs runs all `go test` commands in order with the given concurrency. It continues after a command fails.
-func (r *runner) runJobs(ctx context.Context, jobs []job, concurrency int) error {
-	errs := make([]error, len(jobs))
-	slots := make(chan struct{}, concurrency)
-	var wg sync.WaitGroup
-	for i, j := range jobs {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if err := r.runJob(ctx, j); err != nil {
-				errs[i] = fmt.Errorf("go test %.200s: %w", strings.Join(j.packages, " "), err)
-			}
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-func (r *runner) runJob(ctx context.Context, j job) error {
-	cmd := exec.CommandContext(ctx, "go", j.args()...)
-	cmd.Dir = j.dir
-	cmd.Env = append(cmd.Env, r.env...)
-	cmd.Env = append(cmd.Env, j.env...)
-	cmd.Stderr = os.Stderr
-	// `go test` does not pass signals on to the test binaries, so signals are sent to the whole process group.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
-	cmd.WaitDelay = 10 * time.Second
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
+// environment returns the variables that a tier adds for its tests.
+func environment(ctx context.Context, name, results string) []string {
+	env := []string{testkit.ResultsVariable + "=" + results}
+	if name == "long" {
+		return env
 	}
 
-	// `go test -json` splits long output into several events, so every line fits into the scanner's buffer.
-	lines := bufio.NewScanner(stdout)
-	for lines.Scan() {
-		r.record(lines.Text())
+	// Property tests use a fixed seed. Otherwise a rare bug in unrelated code could fail a pull request.
+	if os.Getenv("RAPID_SEED") == "" {
+		env = append(env, "RAPID_SEED=1")
 	}
-	return errors.Join(lines.Err(), cmd.Wait())
-}
-
-func (r *runner) record(line string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	fmt.Fprintln(r.events, line)
-	r.results.add(line)
+	// Outside a Git repository, the tests take no sample and run all their cases.
+	commit, err := exec.CommandContext(ctx, "git", "rev-parse", "HEAD").Output()
+	if _, set := os.LookupEnv(testkit.SampleVariable); err == nil && !set {
+		env = append(env, testkit.SampleVariable+"="+strings.TrimSpace(string(commit)))
+	}
+	return env
 }

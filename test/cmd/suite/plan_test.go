@@ -4,6 +4,7 @@ import (
 	"go/parser"
 	"go/token"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,53 +14,102 @@ import (
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-func TestEveryTestRunsInExactlyOneJob(t *testing.T) {
-	t.Parallel()
-	file, err := parser.ParseFile(token.NewFileSet(), "", `package p
+const sampleTests = `package p
 func TestPlain(t *testing.T)       { t.Parallel() }
+func TestNotShort(t *testing.T)    { startBroker(t) }
 func TestIntegration(t *testing.T) { t.Parallel(); testkit.Integration(t) }
-func TestAlone(t *testing.T)       { testkit.Alone(t) }
-func TestBoth(t *testing.T)        { testkit.Integration(t); testkit.Alone(t) }`, 0)
+func TestAlone(t *testing.T)       { testkit.NotShort(t); testkit.Alone(t) }
+func TestBoth(t *testing.T)        { testkit.Integration(t); testkit.Alone(t) }
+func TestRace(t *testing.T)        { testkit.Race(t) }
+func BenchmarkCopy(b *testing.B)   {}`
+
+// The sample has one package of each kind.
+const (
+	unit    = "internal/sample"
+	core    = "test/real/faults"
+	suite   = "test/sim/sample"
+	nightly = "test/nightly/sample"
+)
+
+func samplePackages(t *testing.T) (packages []testPackage) {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), "", sampleTests, 0)
 	require.NoError(t, err)
-	packages := []testPackage{
-		{path: "mixed", marked: map[marks][]string{}},
-		{path: "whole", marked: map[marks][]string{}, base: marks{integration: true}},
-		{path: "unmarked"},
+	for _, path := range []string{unit, core, suite, nightly} {
+		p := newTestPackage(path)
+		p.addFile(file)
+		packages = append(packages, p)
 	}
-	packages[0].addMarks(file)
-	packages[1].addMarks(file)
-	var jobs []job
-	for _, integration := range []bool{false, true} {
-		planned := planShared(packages, integration)
-		jobs = slices.Concat(jobs, planned.together, planned.alone)
-	}
-	for _, c := range []struct{ path, test, marks string }{
-		{"mixed", "TestPlain", ""},
-		{"mixed", "TestIntegration", "Integration"},
-		{"mixed", "TestAlone", "Alone"},
-		{"mixed", "TestBoth", "Integration,Alone"},
-		{"whole", "TestPlain", "Integration"},
-		{"whole", "TestIntegration", "Integration"},
-		{"whole", "TestAlone", "Integration,Alone"},
-		{"unmarked", "TestIntegration", ""}, // another package has an integration test with the same name
-	} {
-		var runs []string
-		for _, j := range jobs {
-			selected := len(j.run) == 0 || slices.Contains(j.run, c.test)
-			if slices.Contains(j.packages, c.path) && selected && !slices.Contains(j.skip, c.test) {
-				runs = append(runs, j.env...) // the job for the unit tests has none
-			}
+	return packages
+}
+
+// runsOf describes each job of a tier in which a test of the sample runs to its end.
+func runsOf(planned tier, name, path, test string) (runs []string) {
+	for i, j := range slices.Concat(planned.together, planned.alone) {
+		selected := (len(j.run) == 0 || slices.Contains(j.run, test)) && !slices.Contains(j.skip, test)
+		skipsItself := slices.Contains(j.flags, "-short") && test != "TestPlain"
+		if !slices.Contains(j.packages, path) || !selected || skipsItself {
+			continue
 		}
-		require.Equal(t, []string{testkit.MarksVariable + "=" + c.marks}, runs, "%s.%s", c.path, c.test)
+		switch {
+		case i >= len(planned.together):
+			runs = append(runs, name+" alone")
+		case slices.Contains(j.flags, "-race"):
+			runs = append(runs, name+" race")
+		default:
+			runs = append(runs, name)
+		}
+	}
+	return runs
+}
+
+func TestNoTestRunsTwiceAndOnlyNightlyTestsAreLeftOut(t *testing.T) {
+	t.Parallel()
+	packages := append(samplePackages(t), newTestPackage("internal/short"))
+	notShort := map[string][]string{unit: {"TestNotShort", "TestIntegration", "TestAlone", "TestBoth", "TestRace"}}
+	first := planDefault(packages)
+	second := planIntegration(packages, notShort)
+
+	for _, c := range []struct{ path, test, want string }{
+		{unit, "TestPlain", "default"},
+		{unit, "TestNotShort", "integration"},
+		{unit, "TestIntegration", "integration"},
+		{unit, "TestAlone", "integration alone"},
+		{unit, "TestRace", "integration race"},
+		{"internal/short", "TestPlain", "default"},
+		{core, "TestPlain", "default"},
+		{core, "TestNotShort", "default"},
+		{core, "TestIntegration", "integration"},
+		{core, "TestAlone", "default alone"},
+		{core, "TestBoth", "integration alone"},
+		{core, "TestRace", "integration race"},
+		{suite, "TestPlain", "integration"},
+		{suite, "TestBoth", "integration alone"},
+		{suite, "TestRace", "integration race"},
+		{nightly, "TestPlain", ""},
+		{nightly, "TestBoth", ""},
+		{nightly, "TestRace", ""},
+	} {
+		runs := slices.Concat(runsOf(first, "default", c.path, c.test), runsOf(second, "integration", c.path, c.test))
+		require.Equal(t, c.want, strings.Join(runs, ", "), "%s %s", c.path, c.test)
 	}
 }
 
-func TestDefaultTierRunsTheUnitTestsOfTheOtherPackages(t *testing.T) {
+func TestGoMayCacheOnlyTheShortTests(t *testing.T) {
 	t.Parallel()
-	jobs := planShared([]testPackage{{path: "core"}, {path: "other", base: marks{integration: true}}}, false).together
-	require.Len(t, jobs, 2)
-	require.Equal(t, []string{"other"}, jobs[0].packages)
-	require.Contains(t, jobs[0].args(), "-short")
-	require.NotContains(t, jobs[0].args(), "-count=1")
-	require.Contains(t, jobs[1].args(), "-count=1")
+	for _, j := range planDefault(samplePackages(t)).together {
+		require.NotEqual(t, slices.Contains(j.args(), "-short"), slices.Contains(j.args(), "-count=1"), j.args())
+	}
+}
+
+func TestLongTierRunsEveryPackageTheBenchmarksAndTheRaceDetector(t *testing.T) {
+	t.Parallel()
+	jobs := planLong(samplePackages(t)).alone
+	require.Len(t, jobs, 3)
+	require.Contains(t, jobs[0].args(), "-bench=.")
+	require.Contains(t, jobs[1].args(), "-race")
+	require.Equal(t, []string{unit, suite}, jobs[1].packages)
+	require.Equal(t, []string{unit, core, suite, nightly}, jobs[2].packages)
+	require.Empty(t, jobs[2].run)
+	require.Empty(t, jobs[2].skip)
 }

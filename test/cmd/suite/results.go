@@ -82,10 +82,11 @@ type results struct {
 	durations []duration
 	skips     []skip
 	failures  []failure
+	notShort  map[string][]string // by package, the top-level tests that short mode has skipped, or one of their subtests
 }
 
 func newResults(progress io.Writer) *results {
-	return &results{progress: progress, running: map[testID]*strings.Builder{}}
+	return &results{progress: progress, running: map[testID]*strings.Builder{}, notShort: map[string][]string{}}
 }
 
 // add processes one line of `go test -json`.
@@ -137,6 +138,8 @@ func (r *results) endTest(id testID, e event) {
 		r.printTestSummary(id, output)
 	case e.Action == "fail":
 		r.fail(id.topLevel(), output)
+	case strings.Contains(output, testkit.SkippedAsNotShort):
+		r.notShort[id.pkg] = append(r.notShort[id.pkg], id.topLevel().test)
 	case !strings.Contains(output, testkit.OtherTier):
 		r.skips = append(r.skips, skip{id: id, message: skipMessage(output)})
 	}

@@ -35,6 +35,7 @@ func TestOutcomesOfRealTests(t *testing.T) {
 	}
 
 	require.NoError(t, run("Passes|AnotherTier").verdict(true))
+	require.Equal(t, map[string][]string{"sample": {"TestBelongsToAnotherTier"}}, run("Passes|AnotherTier|LacksATool").notShort)
 	for _, skipped := range []string{"LacksATool", "LacksPrivileges"} {
 		require.NoError(t, run(skipped).verdict(false))
 		require.Error(t, run(skipped).verdict(true))

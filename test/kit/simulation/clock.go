@@ -36,6 +36,11 @@ func Test(t *testing.T, test func(*testing.T)) {
 	// A worker creates the global memory budget of package batch, whose channels would be unusable outside its bubble.
 	defer batch.SetMemoryLimit(256 << 20)
 
+	// A simulation has little parallel work, and a second thread costs 30 % more CPU time. The race detector needs the threads.
+	if os.Getenv("GOMAXPROCS") == "" && !testkit.RaceDetector() {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
+
 	synctest.Test(t, func(t *testing.T) {
 		// The clock stops when the test ends, so the remaining requests must time out before that.
 		t.Cleanup(func() { time.Sleep(time.Hour) })
@@ -43,12 +48,12 @@ func Test(t *testing.T, test func(*testing.T)) {
 	})
 }
 
-// SkipInUnitTier skips a test in `go test -short`, as Test does. The race detector uses short mode too, and needs the
+// SkipInUnitTier skips a test in `go test -short`, as Test does. `make race` uses short mode too, and needs the
 // simulations.
 func SkipInUnitTier(t *testing.T) {
 	t.Helper()
 	if inUnitTier() {
-		t.Skip(testkit.OtherTier + "go test without -short")
+		t.Skip(testkit.SkippedAsNotShort)
 	}
 }
 

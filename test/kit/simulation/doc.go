@@ -6,6 +6,8 @@
 // them. A Host runs commands of `causeway` to their end, or starts them as a Process (see program.Host). The network and
 // the hosts also work in real time.
 //
+// Package testbed builds a whole deployment from these parts.
+//
 // Code on the simulated clock must not use sockets or child processes, because the clock stops while a goroutine
 // waits for the operating system. Files are fine. Package harness runs the real programs in real time.
 //

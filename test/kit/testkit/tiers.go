@@ -9,29 +9,34 @@ import (
 )
 
 // MarksVariable is the name of an environment variable that test/cmd/suite sets. It is a comma-separated list of the
-// selected kinds of test: tests that call Integration, tests that call Alone, or both. It is not set in a plain `go
-// test`, which runs every test.
+// marks that the selected tests may call: Integration, Alone and Race. It is not set in a plain `go test`, which runs
+// every test.
 const MarksVariable = "CAUSEWAY_TEST_MARKS"
 
 // OtherTier starts the message of a test that is skipped because it belongs to another tier. test/cmd/suite reports every
 // other skip as a check that could not run.
 const OtherTier = "runs in another tier: "
 
+// SkippedAsNotShort is the message of a test that short mode skips. test/cmd/suite finds the integration tests of most packages
+// by this message.
+const SkippedAsNotShort = OtherTier + "go test without -short"
+
 // NeedsPrivileges starts the message of a test that is skipped because the machine does not allow an operation, such as
 // a mount. test/cmd/suite has a short list of packages in which that is no failure.
 const NeedsPrivileges = "needs privileges: "
 
-// NotShort skips a test in `go test -short` and under the race detector, which uses short mode too. Call it in a test
+// NotShort skips a test in `go test -short` and in `make race`, which uses short mode too. Call it in a test
 // that starts a JVM or a program, or that takes more than about a second. In a core package of test/cmd/suite, `make test`
 // runs such a test. In the other packages, `make test-integration` does.
 func NotShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip(OtherTier + "go test without -short")
+		t.Skip(SkippedAsNotShort)
 	}
 }
 
-// LongOnly moves a test to `make test-long`.
+// LongOnly moves a test to `make test-long`. The tests in test/nightly need no mark for that; they call LongOnly only if they
+// are too slow for a plain `go test`.
 func LongOnly(t testing.TB) {
 	t.Helper()
 	if !Long() {
@@ -44,8 +49,16 @@ func LongOnly(t testing.TB) {
 func Integration(t *testing.T) {
 	t.Helper()
 	checkMark(t, "Integration")
-	if testing.Short() {
-		t.Skip(OtherTier + "make test-integration")
+	NotShort(t)
+}
+
+// Race selects a test for the race detector. `make test-integration` runs the test with -race, and neither it nor `make test`
+// runs the test again without. Call Race directly in the body of a top-level test function, and not together with Alone.
+func Race(t *testing.T) {
+	t.Helper()
+	checkMark(t, "Race")
+	if !RaceDetector() {
+		NotShort(t)
 	}
 }
 
@@ -56,7 +69,7 @@ func Alone(t *testing.T) {
 	checkMark(t, "Alone")
 }
 
-// checkMark fails the test if test/cmd/suite did not find its call to Integration or Alone in the source code.
+// checkMark fails the test if test/cmd/suite did not find the call of a mark in the source code.
 // Otherwise the test could run in the wrong test suite unnoticed.
 func checkMark(t *testing.T, mark string) {
 	t.Helper()

@@ -182,15 +182,15 @@
 //
 // # Search, replay and shrink
 //
-// testdata/regressions.txt has the scenarios that once failed, in classes. TestRegressions runs all of them. TestLifecycle runs
-// the first one of each class and three seeds, unless flags select other scenarios. Each scenario has its own process, and
-// one runs on each core.
+// testdata/regressions.txt has the scenarios that once failed, in classes. TestLifecycle runs the first one of each
+// class and three seeds, unless flags select other scenarios. TestRegressions runs the others, or a sample of them in
+// `make test-integration`. Each scenario has its own process, and one runs on each core.
 //
 //	go test ./test/sim/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink one scenario for each kind of violation
 //	go test ./test/sim/lifecycle -seeds 1-200 -shrink 0 -known 'no-way-out'  # ignore these violations; print scenarios in full
 //	go test ./test/sim/lifecycle -seeds 1-200 -with same-offsets             # only the scenarios with an option
 //	go test ./test/sim/lifecycle -seeds 1-200 -three-brokers                 # every seed with three brokers, and their faults
-//	go test ./test/sim/lifecycle -run 'Regressions/regressions.txt:19$'      # the regression in that line
+//	go test ./test/sim/lifecycle -run '/regressions.txt:19$'                 # the regression in that line
 //	go test ./test/sim/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
 //	go test ./test/sim/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario
 //

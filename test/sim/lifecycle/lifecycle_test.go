@@ -6,7 +6,6 @@ import (
 	"os"
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,9 +30,8 @@ var (
 
 func TestMain(m *testing.M) { simulation.Main(m) }
 
-// clientSwitches lets the race detector, which uses short mode, see a planned switch and a failover of running clients.
-const clientSwitches = "gateway state second-gateway round-robin transactions same-offsets two-partitions " +
-	"hostile-client small-memory hostile-viewer unchecked-groups; reverse all careful; settle; outage t1 active refuse; failover all accept"
+// firstSeeds is the number of seeds that TestLifecycle runs in `make test`.
+const firstSeeds = 3
 
 // TestLifecycle runs one scenario of each class, and one seed of each generator. The flags select other scenarios.
 func TestLifecycle(t *testing.T) {
@@ -47,9 +45,9 @@ func TestLifecycle(t *testing.T) {
 	for _, class := range readRegressions(t) {
 		scenarios = append(scenarios, class[0])
 	}
-	scenarios = append(scenarios, generateAll(1, testkit.Size[uint64](3, 1000))...)
-	if testing.Short() {
-		scenarios = append(generateAll(1, 2), parseNamed(t, "client-switches", clientSwitches))
+	scenarios = append(scenarios, generateAll(1, testkit.Size[uint64](firstSeeds, 1000))...)
+	if testing.Short() { // with the race detector
+		scenarios = generateAll(1, 2)
 	}
 
 	if *scenarioText != "" { // a debugger and a profiler need the scenario in this process
@@ -59,15 +57,37 @@ func TestLifecycle(t *testing.T) {
 	search{execute: simulateInChild, parallel: runtime.GOMAXPROCS(0)}.run(t, scenarios)
 }
 
-// TestRegressions runs every scenario that once failed, and the first seeds.
+// TestRegressions runs the scenarios that once failed and some more seeds, except those that TestLifecycle runs.
+// `make test-integration` runs a sample of them.
 func TestRegressions(t *testing.T) {
 	testkit.Integration(t)
 	testkit.Alone(t)
+	skipIfFlagsSelectScenarios(t)
+
+	var scenarios []namedScenario
+	for _, class := range readRegressions(t) {
+		scenarios = append(scenarios, class[1:]...)
+	}
+	scenarios = append(scenarios, generateAll(firstSeeds+1, 12)...)
+	search{execute: simulateInChild, parallel: runtime.GOMAXPROCS(0)}.run(t, testkit.Sample(scenarios, 8))
+}
+
+// The race detector sees a planned switch and a failover of running clients.
+func TestClientSwitches(t *testing.T) {
+	testkit.Race(t)
+	skipIfFlagsSelectScenarios(t)
+
+	const text = "gateway state second-gateway round-robin transactions same-offsets two-partitions hostile-client small-memory " +
+		"hostile-viewer unchecked-groups; reverse all careful; settle; outage t1 active refuse; failover all accept"
+	search{execute: simulateInChild, parallel: 1}.run(t, []namedScenario{parseNamed(t, "client-switches", text)})
+}
+
+// skipIfFlagsSelectScenarios leaves the scenarios of -seeds and -scenario to TestLifecycle.
+func skipIfFlagsSelectScenarios(t *testing.T) {
+	t.Helper()
 	if *seedRange != "" || *scenarioText != "" {
 		t.Skip(testkit.OtherTier + "go test without -seeds and -scenario")
 	}
-	scenarios := append(slices.Concat(readRegressions(t)...), generateAll(1, 12)...)
-	search{execute: simulateInChild, parallel: runtime.GOMAXPROCS(0)}.run(t, scenarios)
 }
 
 func TestLifecycleOnRealBrokers(t *testing.T) {

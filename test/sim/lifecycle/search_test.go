@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -63,9 +62,6 @@ func (w *world) outcome() outcome {
 
 func simulate(t *testing.T, r request) outcome {
 	t.Helper()
-	if os.Getenv("GOMAXPROCS") == "" { // a simulation has little parallel work, and a second thread costs 30 % more CPU time
-		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	}
 	var w *world
 	s := parseNamed(t, "request", r.Scenario).scenario
 	simulation.Test(t, func(t *testing.T) { w = run(t, s, startEmbedded, r.Until) })
