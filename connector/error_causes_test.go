@@ -35,7 +35,7 @@ import (
 // socket.request.max.bytes. Clients of its plaintext listener are super users. Clients of its SASL_SSL listener may do
 // everything on topics except for what a subtest denies, and nothing on groups or on the cluster resource.
 func TestErrorsNameTheirCause(t *testing.T) { //nolint:tparallel // the subtests share one broker
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Secure: true, Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

@@ -81,7 +81,7 @@ func TestNewTargetTopicIsReadSoonAfterItsCreation(t *testing.T) {
 }
 
 func TestUncleanElectionsFromTheDefaultOfARealBroker(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	topic := kafkatest.Name(t, "")
 	broker := kafkatest.Start(t, kafkatest.Options{Config: map[string]string{uncleanElection: "true"}})

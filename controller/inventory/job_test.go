@@ -201,7 +201,7 @@ func TestNewTopicIsNotCoveredBeforeItIsRead(t *testing.T) {
 
 // The source is not a shared broker, because it needs an authorizer, and its users would be items of every other test.
 func TestInventoryOfRealBrokers(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	ctx := t.Context()
 	topic := kafkatest.Name(t, "")

@@ -27,7 +27,7 @@ func newLab(t *testing.T) *lab {
 	testkit.NotShort(t)
 	l := &lab{fuzzer: os.Getenv("CAUSEWAY_SCHEMATHESIS")}
 	if l.fuzzer == "" {
-		t.Skip("CAUSEWAY_SCHEMATHESIS is not set; run `make api-fuzzer test-integration`")
+		t.Skip("CAUSEWAY_SCHEMATHESIS is not set; run `make api-fuzzer test-long`")
 	}
 	harness.Needs(t, l.fuzzer)
 	for _, place := range []**kfake.Cluster{&l.source, &l.target} {

@@ -3,5 +3,5 @@
 // may be a 5xx, and no write may succeed without the token.
 //
 // The package contains only tests. CAUSEWAY_SCHEMATHESIS must be the path of the schemathesis program. `make
-// api-fuzzer` installs the program, and `make test-integration` sets the variable.
+// api-fuzzer` installs the program, and `make test-long` sets the variable.
 package apifuzz

@@ -67,7 +67,7 @@ type system interface {
 // TestChaos applies the fault schedule of a seed to a system on each backend, or only on CHAOS_BACKEND. Every record must
 // be mirrored once and in order, unless an event reports it as skipped.
 func TestChaos(t *testing.T) {
-	testkit.Integration(t)
+	testkit.NotShort(t)
 	seed, duration := settings(t)
 	backends := map[string]func(*testing.T, time.Duration) system{"zookeeper": newEnvironment, "kafka": newDeployment}
 	if selected := os.Getenv("CHAOS_BACKEND"); selected != "" {
@@ -86,7 +86,6 @@ func TestChaos(t *testing.T) {
 }
 
 func TestPreservedOffsetsUnderChaos(t *testing.T) {
-	testkit.Integration(t)
 	testkit.LongOnly(t)
 	t.Setenv("CHAOS_OFFSETS", "1")
 	seed, duration := settings(t)

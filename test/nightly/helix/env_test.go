@@ -20,8 +20,8 @@ const (
 	a, b   = "a_1", "b_2" // Helix instance names, in the form host_port
 )
 
-// eachVersion runs a test against each Helix release in parallel. Only the long tier has the release that uReplicator
-// does not use.
+// eachVersion runs a test against each Helix release in parallel. The release that uReplicator does not use needs
+// CAUSEWAY_LONG=1.
 func eachVersion(t *testing.T, test func(t *testing.T, version string)) {
 	t.Helper()
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 
 // There is no node, so the pods stay pending. The API server has checked Pod Security and the quota by then.
 func TestEveryModeInstallsAndUpgrades(t *testing.T) {
-	testkit.Integration(t)
+	testkit.NotShort(t)
 	inNamespaces(t, func() {
 		startControlPlane(t)
 		// The values named everything use cluster mode, with a gateway.

@@ -1,6 +1,6 @@
 // Package kubernetes tests the Helm chart and the container image on real Kubernetes, without a Docker engine.
 //
-// The integration test installs and upgrades every mode on a real API server. The long tests also build the image with
+// One test installs and upgrades every mode on a real API server. The long tests also build the image with
 // buildah, and run real pods with kubelet, containerd and crun. One of them runs docs/tutorials/kubernetes.md. Each test
 // runs itself again inside new network, mount and PID namespaces, so no process, mount or network setting
 // outlives it.

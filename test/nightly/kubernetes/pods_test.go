@@ -26,8 +26,7 @@ import (
 const apiToken = "the-token-of-the-test-releases"
 
 func TestRealPodsMirrorExactlyOnce(t *testing.T) {
-	testkit.Integration(t)
-	testkit.Alone(t)
+	testkit.NotShort(t)
 	onNode(t, func() {
 		s := startSites(t)
 		t.Run("run", s.testRunMode)

@@ -31,8 +31,7 @@ const (
 
 // No command of the page is retried, so each must work directly after the previous one.
 func TestTutorialOnRealPods(t *testing.T) {
-	testkit.Integration(t)
-	testkit.Alone(t)
+	testkit.NotShort(t)
 	onNode(t, func() {
 		source, target := startSecureCluster(t, "SASL_SSL"), startSecureCluster(t, "SSL")
 		source.CreateTopic(t, "orders", 6, nil)

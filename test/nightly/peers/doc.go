@@ -5,7 +5,7 @@
 //	CAUSEWAY_LONG=1 go test ./test/nightly/peers -run 'TestPeers/C6$' -write       # one case
 //	CAUSEWAY_LONG=1 go test ./test/nightly/peers -run 'TestPeers/C11$' -rounds 2    # shorter, results not saved
 //
-// The comparison runs in `make test-long`, not in `make test`, because MirrorMaker 2 takes 10 to 20 s to start and
+// The comparison needs CAUSEWAY_LONG=1, because MirrorMaker 2 takes 10 to 20 s to start and
 // minutes per case. Causeway must pass every case. MirrorMaker 2's results are recorded but never fail the test. With
 // -write, the cases that ran update their entries in testdata/results.json and in the document. A quick test checks
 // that the document matches that file.

@@ -45,7 +45,7 @@ type rig struct {
 }
 
 // broker returns the shared broker of a Kafka release. Old releases do not change, and each needs two more JVMs. So
-// Kafka 1 represents them, and the tests on the others run only in `make test-long`.
+// Kafka 1 represents them, and the tests on the others run only with CAUSEWAY_LONG=1.
 func broker(t *testing.T, version string) *kafkatest.Cluster {
 	t.Helper()
 	if version == kafkatest.Kafka0 || version == kafkatest.Kafka2 {

@@ -72,7 +72,7 @@ func (d *smallCluster) hasPendingCommands(t *testing.T) bool {
 // while the worker is stopped. After each reset, the partition must be mirrored again exactly once, and an event must
 // report the reset.
 func TestPartitionIsResetByItsWorker(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	d := newSmallCluster(t, "reset-by-worker")
 	const records = 1000
@@ -119,7 +119,7 @@ func TestPartitionIsResetByItsWorker(t *testing.T) {
 // TestLimitsAndPausesSurviveRestarts checks that a rate limit and a pause stay in effect after the worker is killed,
 // until they are removed.
 func TestLimitsAndPausesSurviveRestarts(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	d := newSmallCluster(t, "limits-hold")
 	const records = 1400 // at the limit, they take longer than testkit.Timeout

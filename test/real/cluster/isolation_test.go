@@ -101,7 +101,7 @@ func (s *isolation) awaitSpill(t *testing.T, route string, fraction float64) {
 }
 
 func TestDeadTargetFullSpillAndWrongPasswordLeaveOtherRoutesRunning(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	s := startIsolation(t, "healthy", "dead", "later")
 	s.links["dead"].Blackhole()
@@ -128,7 +128,7 @@ func TestDeadTargetFullSpillAndWrongPasswordLeaveOtherRoutesRunning(t *testing.T
 }
 
 func TestOtherRoutesContinueWhileTheCoordinatingClusterIsDown(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	s := startIsolation(t, "healthy", "dead")
 	s.links["state"].Refuse()

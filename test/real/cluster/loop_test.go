@@ -17,7 +17,7 @@ import (
 // clusters receive new records, and one worker is killed. Each Kafka cluster must end up with every record exactly
 // once.
 func TestTwoWayClustersDropReturnedRecords(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	const topic, each = "both-ways", 1000
 	a := newSite(t, "east", kafkatest.Kafka3)

@@ -77,19 +77,19 @@ func TestC12RepeatedMoves(t *testing.T) {
 // TestC9AllPartitionsAdvanceAfterEachKill repeatedly kills one of three workers. Every partition must advance after each
 // kill.
 func TestC9AllPartitionsAdvanceAfterEachKill(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.sessionTimeout = shortSession
 	b, workers := l.startCluster(t, 3)
 	l.connect(t)
 	const topic = "deaths"
-	parts := testkit.Size(60, 300)
+	parts := 300
 	l.kafka.CreateTopic(t, topic, parts, nil)
 	addTopic(b, topic)
 	b.API().AwaitCaughtUp(topic)
 	f := l.startFeed(t, topic, 3*parts)
-	for range testkit.Size(2, 20) {
+	for range 20 {
 		w := workers[rand.IntN(len(workers))]
 		w.Kill()
 		l.awaitGone(t, w.Name)

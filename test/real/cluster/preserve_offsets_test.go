@@ -16,7 +16,7 @@ import (
 
 // Two workers pad the partitions of one compacted topic, and both are killed while its cleanup.policy is changed.
 func TestCompactedTopicIsPaddedByWorkersThatAreKilled(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.connect(t)

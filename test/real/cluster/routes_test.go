@@ -106,7 +106,7 @@ func (d *manyRoutes) awaitCopy(t *testing.T, p *harness.Process, route string, r
 }
 
 func TestRoutesAreAddedPausedAndRemovedOnEveryBackend(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	// The test sends its requests to the last process, which is not the first leader.
 	for backend, commands := range map[string][][]string{

@@ -73,7 +73,7 @@ func values(t *testing.T, kafka *kafkatest.Cluster, topic string) map[int][]stri
 // uReplicator's format: assignments, offsets, and a blacklisted partition, topic and worker. Each partition must resume
 // at its committed offset, and the blacklists must stay in effect.
 func TestUReplicatorStateIsTakenOver(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	// The broker is not shared, because discovery would find other tests' topics.
 	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, LongSessions: true})

@@ -12,7 +12,7 @@ import (
 // TestWebUIControlsCluster clicks the buttons in the web UI of a real controller, and checks the effects on the workers
 // and brokers.
 func TestWebUIControlsCluster(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	chromium := testkit.Browser(t)
 	l := newLab(t)

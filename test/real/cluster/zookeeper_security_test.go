@@ -130,7 +130,7 @@ func requireReason(t *testing.T, w *harness.Process, parts ...string) {
 }
 
 func TestSecuredZooKeeper(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	l := newSecuredLab(t)
 

@@ -153,7 +153,7 @@ worker: {shutdown_timeout: 2s}
 // A real Prometheus scrapes two processes of `causeway run`. While all routes are healthy, no panel may be unknown. The
 // open rows must then show a halted route, a paused route and a route whose source is down.
 func TestDashboardInPrometheus(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	harness.Needs(t, "prometheus")
 	d, api := startTwoProcesses(t)

@@ -17,7 +17,7 @@ import (
 // fault is a row of the table. Two deployments experience it at the same time.
 type fault struct {
 	name string
-	long bool // the row runs only in the long tier
+
 	// The first route uses the shared clusters, unless the row has options for its own source.
 	source       *kafkatest.Options
 	withinSource bool   // the first route's target is its source cluster
@@ -45,16 +45,16 @@ func faults() []fault {
 			name: "halted partition", provoke: writeOversizedRecord, want: status.RecordTooLarge, repair: raiseSizeLimit,
 			settings: "sync: {configs: {exclude: [max.message.bytes]}}", // config sync would repair the fault
 		},
-		{name: "source down", long: true, provoke: refuseSource, want: status.SourceUnreachable, repair: healLinks},
-		{name: "source hanging", long: true, provoke: freezeSource, want: status.SourceUnreachable, repair: healLinks},
+		{name: "source down", provoke: refuseSource, want: status.SourceUnreachable, repair: healLinks},
+		{name: "source hanging", provoke: freezeSource, want: status.SourceUnreachable, repair: healLinks},
 		{
-			name: "one of two source brokers down", long: true, source: twoBrokers,
+			name: "one of two source brokers down", source: twoBrokers,
 			provoke: killSourceBroker, want: status.SourcePartitionOffline, repair: startSourceBroker,
 		},
-		{name: "misspelled topic", long: true, provoke: addMisspelledTopic, want: status.TopicMissing, repair: removeMisspelledTopic},
+		{name: "misspelled topic", provoke: addMisspelledTopic, want: status.TopicMissing, repair: removeMisspelledTopic},
 		{
 			// The readiness has a limit if only the target has an authorizer.
-			name: "missing ACL", long: true, source: withACLs, withinSource: true,
+			name: "missing ACL", source: withACLs, withinSource: true,
 			provoke: revokeWrite, want: status.ACLMissing, repair: grantWrite,
 		},
 	}
@@ -64,15 +64,12 @@ func faults() []fault {
 // metrics and the unchanged alert rules in a real Prometheus must agree on the fault. They must agree that the routes are
 // healthy before the fault and after its repair.
 func TestEveryConsumerOfTheVerdictAgrees(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	harness.Needs(t, "prometheus")
 	for _, f := range faults() {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			if f.long {
-				testkit.LongOnly(t)
-			}
 			in := newIncident(t, &f)
 			for _, d := range in.deployments {
 				d.spreadPartitions(t)

@@ -142,7 +142,7 @@ func warning(report *plans.Plan, code status.Code) string {
 }
 
 func TestApplicationWithPrefixedACLsKeepsItsPermissionsAndItsConfigs(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	a, b := startWithAuthorizer(t, 1), startWithAuthorizer(t, 2)
 	app := &tenant{t: t, trip: &trip{a: a, b: b, java: javaclient.Start(t, kafkatest.Kafka4), transactional: tenantTopic}}

@@ -266,7 +266,7 @@ func (tr *trip) killUnderLoad(t *testing.T) {
 }
 
 func TestJavaGroupProcessesEveryRecordOnceAfterARebuildInEachDirection(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	tr := newTrip(t, kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4))
 	tr.startMember(t, "", "causeway", "run", "--name", kafkatest.Name(t, "mirror"))
@@ -287,7 +287,7 @@ func TestJavaGroupProcessesEveryRecordOnceAfterARebuildInEachDirection(t *testin
 }
 
 func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	tr := newTrip(t, kafkatest.Start(t, kafkatest.Options{}), kafkatest.Shared(t, kafkatest.Kafka4))
 	tr.startMember(t, "", "causeway", "run", "--name", kafkatest.Name(t, "mirror"))

@@ -47,7 +47,7 @@ func (s *scenario) awaitEnds(t *testing.T, m *mirror, offset func(harness.Partit
 }
 
 func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	target := kafkatest.Shared(t, kafkatest.Kafka3)
 	s := newScenario(t, kafkatest.Start(t, kafkatest.Options{Config: map[string]string{

@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
-// Outside long runs, test/nightly/chaos and TestTargetOfThreeBrokers kill brokers under load.
+// Outside long runs, TestTargetOfThreeBrokers kills brokers under load.
 func TestBrokersKilledAndRestarted(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()

@@ -20,7 +20,7 @@ import (
 // TestOldRecordsSurviveTheTargetsRetentionCheck mirrors 30-day-old records with the default flags. The target broker
 // has a default retention of 10 days. By default, it also rejects timestamps that are older than one day.
 func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	const records = 1000
 	const compacted, forever = "kept-compacted", "kept-forever"
@@ -57,7 +57,7 @@ func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 // TestTwoSourcesWithDifferentRetentionsLoseNothing runs two deployments that copy one topic name from two clusters into one
 // topic. Neither declares the topic shared. The first creates it with 7 days, and the second has 20-day-old records.
 func TestTwoSourcesWithDifferentRetentionsLoseNothing(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	const records = 100
 	const week, month = "604800000", "2592000000"

@@ -72,15 +72,12 @@ func (s *spillingMirror) awaitEmpty(t *testing.T, src *kafkatest.Cluster) {
 }
 
 // TestTargetOutageLongerThanSourceRetention keeps the target down until the source has deleted its records. One mirror
-// runs throughout, and another is killed during the outage. Both must deliver every record once and in order. Long runs
-// produce 10 MB/s for three minutes.
+// runs throughout, and another is killed during the outage. Both must deliver every record once and in order. The test
+// produces 10 MB/s for three minutes.
 func TestTargetOutageLongerThanSourceRetention(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
-	src := kafkatest.Shared(t, kafkatest.Kafka3)
-	if testkit.Long() {
-		src = kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Config: map[string]string{"log.retention.check.interval.ms": "1000"}})
-	}
+	src := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Config: map[string]string{"log.retention.check.interval.ms": "1000"}})
 	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, Heap: "256m"})
 	const reference, valueBytes = "outlasting.witness", 1000
 	src.CreateTopic(t, reference, 2, nil)
@@ -104,8 +101,8 @@ func TestTargetOutageLongerThanSourceRetention(t *testing.T) {
 	}
 	require.NoError(t, dst.Broker(0).Kill())
 	down := time.Now()
-	steps := testkit.Size(4, 180)
-	rate := testkit.Size(24_000, 10_000) // more data than fits into the mirrors' memory
+	const steps = 180
+	const rate = 10_000 // more data than fits into the mirrors' memory
 	for step := range steps {
 		write(rate)
 		if step == steps/2 {
@@ -115,9 +112,8 @@ func TestTargetOutageLongerThanSourceRetention(t *testing.T) {
 			mirrors[1].Kill()
 			mirrors[1].Start()
 		}
-		if testkit.Long() { // produce one group of records per second, while retention deletes old records
-			testkit.Sleep(t.Context(), time.Until(down.Add(time.Duration(step+1)*time.Second)))
-		}
+		// One group of records per second, while retention deletes old records.
+		testkit.Sleep(t.Context(), time.Until(down.Add(time.Duration(step+1)*time.Second)))
 	}
 	for _, m := range mirrors {
 		m.purge(t, src)

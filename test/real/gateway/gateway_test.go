@@ -135,6 +135,7 @@ func viaSarama(t *testing.T, at, topic string, lines []string) {
 }
 
 func TestClientsWorkThroughTheGateway(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	clients(t, kafkatest.Shared(t, kafkatest.Kafka4), func(string) {})
 }

@@ -17,6 +17,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 
 // TestWebUIInBrowser runs browser.mjs against several servers and reports each of its checks as a subtest.
 func TestWebUIInBrowser(t *testing.T) {
+	testkit.LongOnly(t)
 	path := testkit.Browser(t)
 	t.Parallel()
 	modified := newFakeCluster(8, 6, true)

@@ -19,6 +19,7 @@ import (
 // TestClusterGuide follows docs/guides/zookeeper.md with one controller and two workers. The second worker starts after the
 // inspection commands. Then the test runs the cluster commands in docs/reference/commands.md.
 func TestClusterGuide(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	s := newSite(t, "guides/zookeeper.md",

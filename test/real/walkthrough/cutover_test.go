@@ -69,6 +69,7 @@ func (s *twoSites) requireEqualTopics(t *testing.T) {
 
 // The guide shows the output of its promotes from a journey. This test runs the first wave on real brokers.
 func TestPlannedMigrationGuide(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	s := newTwoSites(t, "guides/planned-migration.md", "orders", ", users]", "]", ", signup]", "]")
 	s.sjc1.CreateTopic(t, s.topic, 1, nil)
@@ -113,6 +114,7 @@ server: {listen: "127.0.0.1:8080"}
 
 // The two guides show the output of their other commands from journeys.
 func TestDisasterRecoveryAndDrillGuides(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	s := newTwoSites(t, "guides/disaster-recovery.md", "orders")
 	s.sjc1.CreateTopic(t, s.topic, 1, nil)
@@ -181,6 +183,7 @@ func TestDisasterRecoveryAndDrillGuides(t *testing.T) {
 
 // TestPromotionInBrowser promotes a topic and fails it back, in the view "Failover" of the web UI.
 func TestPromotionInBrowser(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	chromium := testkit.Browser(t)
 	s := newSite(t, "guides/monitoring.md")
@@ -219,6 +222,7 @@ server: {listen: %q, auth: {token_file: /etc/causeway/token}}
 
 // TestFailoverInBrowser follows the section "Web UI" of docs/guides/monitoring.md.
 func TestFailoverInBrowser(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	chromium := testkit.Browser(t)
 	s := newSite(t, "guides/monitoring.md")

@@ -2,7 +2,8 @@
 // contains only tests.
 //
 // A page runs on real brokers and ZooKeeper if its result depends on their behaviour, and on in-memory clusters otherwise.
-// Helix 0.6.8 stands in for uReplicator.
+// Helix 0.6.8 stands in for uReplicator. The pages that need real brokers, ZooKeeper or a browser run only with
+// CAUSEWAY_LONG=1, as in `make test-long`.
 //
 // Other packages cover the rest:
 //   - test/real/deploy runs the commands in docs/reference/runbook.md, and the command lines in the files of docs/guides/deploy.md and in the

@@ -86,6 +86,7 @@ var managerCalls = []harness.Step{
 // TestFederatedUReplicatorIsReplaced follows "Federated mode" in docs/guides/migrate-from-ureplicator.md, starting from the
 // recorded ZooKeeper tree.
 func TestFederatedUReplicatorIsReplaced(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	root := kafkatest.SharedZooKeeper(t).Addr() + "/" + kafkatest.Name(t, "root")

@@ -60,21 +60,17 @@ func (s *preservingSite) awaitOffsets(t *testing.T, identical, different int) *s
 	})
 }
 
-// The long tier repeats the test with three replicas on a Kafka 3 target and on a Kafka 4 target.
+// The test runs with three replicas, on a Kafka 3 target and on a Kafka 4 target.
 func TestConsumersReadTheSameOffsets(t *testing.T) { //nolint:tparallel // two mirrors at once would form a loop between the clusters
+	testkit.LongOnly(t)
 	t.Parallel()
-	open := kafkatest.Shared
-	if testkit.Long() {
-		open = func(t testing.TB, version string) *kafkatest.Cluster {
-			t.Helper()
-			return kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: 3, Heap: "256m", Config: map[string]string{"min.insync.replicas": "2"}})
-		}
+	open := func(t testing.TB, version string) *kafkatest.Cluster {
+		t.Helper()
+		return kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: 3, Heap: "256m", Config: map[string]string{"min.insync.replicas": "2"}})
 	}
 	older, newer := open(t, kafkatest.Kafka3), open(t, kafkatest.Kafka4)
 	t.Run("4", func(t *testing.T) { compareConsumers(t, older, newer) })
-	if testkit.Long() {
-		t.Run("3", func(t *testing.T) { compareConsumers(t, newer, older) })
-	}
+	t.Run("3", func(t *testing.T) { compareConsumers(t, newer, older) })
 }
 
 func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {

@@ -96,6 +96,7 @@ var controllerCalls = []harness.Step{
 // Helix 0.6.8, replaces the workers one by one, and then replaces the controller. Only the records after uReplicator's
 // committed offsets may be mirrored, each exactly once.
 func TestUReplicatorIsReplaced(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	javahelix.Require(t)
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)

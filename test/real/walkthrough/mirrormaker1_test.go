@@ -20,6 +20,7 @@ import (
 // TestMirrorMaker1IsReplaced follows docs/guides/migrate-from-mirrormaker1.md with the real MirrorMaker 1. A producer writes
 // both topics throughout. The records of accounts have keys, and those of visits have none.
 func TestMirrorMaker1IsReplaced(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	source := kafkatest.Shared(t, kafkatest.Kafka3)
 	target := kafkatest.Shared(t, kafkatest.Kafka4)

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/test/kit/harness"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // startMirrorMaker starts the real MirrorMaker 2 with a properties file, and adds the settings for a single broker.
@@ -62,6 +63,7 @@ func uncommitted(t *testing.T, kafka *kafkatest.Cluster, topic string, n int) ma
 // written during the switch. The last record that MirrorMaker 2 copies from payments.txn is aborted. The records of
 // payments.eu are all equal, so that partition needs the documented reset.
 func TestMirrorMakerIsReplaced(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	kafkatest.RequireMirrorMaker(t, kafkatest.Kafka3)
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
@@ -131,6 +133,7 @@ func mirroredTopics(t *testing.T, target *kafkatest.Cluster) []string {
 // With the defaults of MirrorMaker 2, the imported file enables ACL sync although no broker has an authorizer. It also
 // has patterns that match nothing. The target topic exists already, with the same default configs as the source topic.
 func TestImportedDefaultsAreHealthyAndReady(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	topic := kafkatest.Name(t, "orders")

@@ -9,11 +9,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kit/harness"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // TestPreserveOffsets follows "Identical offsets" in docs/guides/standby.md from Kafka 3 to Kafka 4, and kills the mirror
 // during the padding.
 func TestPreserveOffsets(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	const start = 10_000_123
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)

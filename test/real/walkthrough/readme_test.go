@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // TestReadmeCommands runs the README's quick start against in-memory clusters, followed by the diagnostic commands in
@@ -51,6 +52,7 @@ func TestReadmeCommands(t *testing.T) {
 
 // The mirror of the quick start copies a topic between real brokers, and resumes after a restart.
 func TestQuickStartWithAndWithoutAStateDirectory(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	for _, variant := range []string{"kafka", "directory"} {

@@ -81,6 +81,7 @@ func TestReferenceExamples(t *testing.T) {
 
 // The example needs a real broker, because the in-memory cluster breaks several of the probe's rules.
 func TestProbeExample(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	target := kafkatest.Shared(t, kafkatest.Kafka4)
 	topic := kafkatest.Name(t, "orders")

@@ -18,6 +18,7 @@ import (
 // TestRemoveGuide follows "Remove a mirror" in docs/guides/operations.md after a migration. On dca1, a principal with only the
 // documented ACLs removes the mirror. That principal cannot see another deployment's offset in a shared group.
 func TestRemoveGuide(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	sjc1 := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, LongSessions: true, Heap: "256m", Config: map[string]string{
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
@@ -95,6 +96,7 @@ server: {listen: "127.0.0.1:8080"}
 
 // The state stays in ZooKeeper, and its sessions show that the mirror is running.
 func TestRemoveAMirrorOnZooKeeper(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	s := newTwoSites(t, "guides/operations.md", "orders")
 	s.WriteFile("causeway.yaml", fmt.Sprintf(`route:

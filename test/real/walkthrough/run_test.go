@@ -8,11 +8,13 @@ import (
 
 	"github.com/causeway-mirror/causeway/test/kit/harness"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // TestRunGuide follows docs/guides/deploy.md from Kafka 3 to Kafka 4. The same deployment then follows
 // docs/guides/operations.md: it recovers from a deleted state topic, and is upgraded.
 func TestRunGuide(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	topic, name := kafkatest.Name(t, "orders"), kafkatest.Name(t, "mirror")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // documentedServer is the section `server` in docs/guides/zookeeper.md. Only TestClusterGuide needs its token.
@@ -18,6 +19,7 @@ const documentedServer = `server: {listen: ":8080", auth: {token_file: /etc/caus
 // TestMigrateState follows "Move the state" in docs/guides/zookeeper.md. A partition without its checkpoint would halt and
 // not catch up.
 func TestMigrateState(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	topic, manual := kafkatest.Name(t, "orders"), kafkatest.Name(t, "manual")

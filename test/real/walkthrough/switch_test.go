@@ -68,6 +68,7 @@ func TestClientSwitchGuide(t *testing.T) {
 
 // The demo switches twice by itself, and the browser then switches twice more.
 func TestSwitchDemoInBrowser(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	chromium := testkit.Browser(t)
 	demo := harness.Start(t, "demo", "causeway", "demo", "--switch", "--rate", "200", "--listen", "127.0.0.1:0")

@@ -10,12 +10,14 @@ import (
 
 	"github.com/causeway-mirror/causeway/test/kit/harness"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // TestTwoWayMirrorSurvivesAKill follows "Mirror in both directions" in docs/guides/routes.md, with a real cluster and an
 // in-memory cluster, while the producers move to the other site and back. The killed mirror must resume from its
 // checkpoints.
 func TestTwoWayMirrorSurvivesAKill(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	home := kafkatest.Shared(t, kafkatest.Kafka3)
 	away, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID("away"), kfake.SeedTopics(2, "invoices"))

@@ -74,6 +74,7 @@ func (s *lostSite) requireClientsUnaffected(t *testing.T) {
 }
 
 func TestZooKeeperReturnsWithItsSite(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	s := newLostSite(t)
 	links := []*kafkatest.Proxy{s.zookeeper.Proxy(), s.sjc1.Broker(0).Proxy()}
@@ -108,11 +109,9 @@ func TestZooKeeperReturnsWithItsSite(t *testing.T) {
 
 	home := command("causeway promote --reverse --to sjc1")
 	require.Contains(t, s.Run(home.With("--dry-run -o json")), status.StateOnTarget)
-	if testkit.Long() {
-		s.Run(home.With("--yes"))
-		s.awaitRoute(hasStateOnSource)
-		require.EqualValues(t, 110+7, s.committed(t, s.sjc1))
-	}
+	s.Run(home.With("--yes"))
+	s.awaitRoute(hasStateOnSource)
+	require.EqualValues(t, 110+7, s.committed(t, s.sjc1))
 }
 
 func TestZooKeeperNeverReturns(t *testing.T) { //nolint:tparallel // each subtest runs a whole site

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func (p *process) currentVerdict() status.Route {
@@ -118,6 +119,7 @@ func TestLimitsOfTheReadinessBlockAPromoteOfTheirTopics(t *testing.T) {
 }
 
 func TestMissingACLBlocksASwitch(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(t *testing.T, w *world) {
 		m, _ := w.withGateway()
 		acl := kadm.NewACLs().Topics("orders").Allow("User:shop").Operations(kadm.OpWrite)

@@ -230,6 +230,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 }
 
 func TestNextLeaderFinishesThePlan(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(t *testing.T, w *world) {
 		w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
 		w.a.create("orders", 4)
@@ -270,6 +271,7 @@ func TestNewTopicsOfBothSitesAreMirroredAfterAFailback(t *testing.T) {
 }
 
 func TestRebuildFillsAReplacedSourceAndTheClientsMoveBack(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(t *testing.T, w *world) {
 		w.extra = "coordination: {backend: kafka}"
 		w.a.create("orders", 2)

@@ -150,6 +150,7 @@ func (w *world) withGateway() (*process, *scripted) {
 }
 
 func TestGatewaysFollowEveryCutover(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(t *testing.T, w *world) {
 		w.extra = "" // each direction has its state on its own target
 		m, g := w.withGateway()
@@ -444,6 +445,7 @@ func TestHoldEndsWithItsPlan(t *testing.T) {
 }
 
 func TestSwitchWaitsForMembersTransactionsAndTheNextLeader(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(t *testing.T, w *world) {
 		w.route = "preserve_offsets: true"
 		m, g := w.withGateway()

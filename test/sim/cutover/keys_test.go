@@ -144,6 +144,7 @@ func TestFailoverWarnsOfStoredKeyDifference(t *testing.T) {
 }
 
 func TestRebuildClearsAKeyDifference(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(_ *testing.T, w *world) {
 		m := w.missTombstone()
 		m.awaitProblems(status.KeysDiffer)

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // An operator who reads "done" moves the applications, so the report of an earlier trip must not be the response.
@@ -42,6 +43,7 @@ func TestCutoverInTheWrongDirectionIsNotReportedAsDone(t *testing.T) {
 }
 
 func TestPromoteIncludesATopicThatIsCreatedWhileItWaits(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(t *testing.T, w *world) {
 		w.a.create("orders", 1)
 		m := w.run()

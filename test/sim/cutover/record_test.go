@@ -61,6 +61,7 @@ func TestActiveClusterDoesNotDependOnTheClocksOfTheLeaders(t *testing.T) {
 }
 
 func TestOneOfTwoSimultaneousPromotesInOppositeDirectionsIsRefused(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(t *testing.T, w *world) {
 		w.extra = stateInKafka
 		m := w.mirroring("one", "two")
@@ -81,7 +82,7 @@ func TestOneOfTwoSimultaneousPromotesInOppositeDirectionsIsRefused(t *testing.T)
 
 // This is how the users of uReplicator work: ZooKeeper, separate programs, and topics that are assigned through REST.
 func TestAssignedTopicFailsOverAndReturnsWithZooKeeperOnRealBrokers(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	w := newZooKeeperWorld(t)
 	w.topics = `include: ["orders.*"]`

@@ -243,6 +243,7 @@ func TestOldCopyOfAStoppedTopicDoesNotReturnUnderAnotherName(t *testing.T) {
 }
 
 func TestReloadAppliesRulesOrRefusesThem(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(t *testing.T, w *world) {
 		w.a.create("prod.orders", 1)
 		w.a.produce("prod.orders", 3)

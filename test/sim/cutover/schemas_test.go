@@ -237,6 +237,7 @@ func TestEachWaveUsesTheRegistryOfItsCluster(t *testing.T) {
 }
 
 func TestSwitchCopiesASchemaThatIsRegisteredJustBeforeTheHold(t *testing.T) {
+	testkit.Race(t)
 	simulate(t, func(t *testing.T, w *world) {
 		a, b := w.registries(oneRoute)
 		p := w.run()

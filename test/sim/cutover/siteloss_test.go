@@ -487,16 +487,8 @@ func TestLossOfASite(t *testing.T) {
 }
 
 func TestLossOfASiteWhoseBrokerIsKilled(t *testing.T) { //nolint:tparallel // each scenario has its own brokers
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
-	if !testkit.Long() { // one scenario, which does not wait for the broker to restart
-		d := newRealDeployment(t)
-		there, _ := d.bothDirections()
-		d.promote(there)
-		d.failBack(there)
-		d.loseSite(d.b, true)
-		return
-	}
 	for _, scenario := range siteLosses {
 		t.Run(scenario.name, func(t *testing.T) { scenario.run(newRealDeployment(t)) })
 	}

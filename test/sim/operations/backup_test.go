@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 // mirror starts a process that selects the topics orders, clicks and secret.
@@ -240,6 +241,7 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 }
 
 func TestRestoreBringsBackBothDirections(t *testing.T) {
+	testkit.Race(t)
 	simulateShort(t, func(_ *testing.T, d *deployment) {
 		d.useStateDir()
 		d.a.create("orders", "clicks", "secret")

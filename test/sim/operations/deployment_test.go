@@ -56,7 +56,7 @@ func simulate(t *testing.T, test func(*testing.T, *deployment)) {
 	simulateShort(t, test)
 }
 
-// simulateShort is like simulate, but the test also runs in short mode, and therefore under the race detector.
+// simulateShort is like simulate, but the test also runs in `make race`, which uses short mode.
 func simulateShort(t *testing.T, test func(*testing.T, *deployment)) {
 	t.Helper()
 	simulation.Test(t, func(t *testing.T) {

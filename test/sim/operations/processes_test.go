@@ -331,6 +331,7 @@ func TestStatusShowsTheCauseFirst(t *testing.T) {
 }
 
 func TestRunReloadsOnSIGHUP(t *testing.T) {
+	testkit.Race(t)
 	simulateShort(t, func(t *testing.T, d *deployment) {
 		d.useStateDir()
 		d.a.create("orders", "clicks", "secret")

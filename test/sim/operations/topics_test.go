@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
 func TestRunMirrorsStopsAndResumes(t *testing.T) {
@@ -40,6 +41,7 @@ func TestRunMirrorsStopsAndResumes(t *testing.T) {
 }
 
 func TestEveryAdminCommandWorksWithAStateDirectory(t *testing.T) {
+	testkit.Race(t)
 	simulateShort(t, func(t *testing.T, d *deployment) {
 		const flags = "--topics orders,clicks --id w1 --commit-interval 50ms"
 		d.useStateDir()

@@ -6,8 +6,8 @@
 // nothing about the rules of a service. One broker also cannot imitate a rule for the replication factor. Its only
 // possible value stands for the value that the service requires.
 //
-// By default, only the profile msk-serverless runs, with short timers. `make test-long` runs all profiles with the default
-// timers. -profiles selects profiles by a regular expression, and -v prints the output of each command:
+// In a plain `go test`, only the profile msk-serverless runs, with short timers. `make test-long` runs all profiles with
+// the default timers. -profiles selects profiles by a regular expression, and -v prints the output of each command:
 //
-//	go test ./test/real/hosted -v -profiles 'redpanda|warpstream'
+//	go test ./test/nightly/hosted -v -profiles 'redpanda|warpstream'
 package hosted
