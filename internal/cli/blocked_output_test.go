@@ -39,7 +39,7 @@ func TestBlockedOutputDoesNotBlockMirror(t *testing.T) {
 		}, out, out)
 	}()
 	for range 2 {
-		exits(t, exitOK, "wait --topic orders --timeout 2m --api", listen)
+		exits(t, exitOK, "wait --topics orders --timeout 2m --api", listen)
 		fill(t, source, "orders", sampleRecords()...)
 	}
 	stop()

@@ -238,8 +238,8 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	tr := newTranscript(t, "--api", serve(t, apiOf(t, "controller", &single)))
 	file := filepath.Join(t.TempDir(), "offsets.json")
 
-	tr.run("offsets show --topic orders", "offsets export --file "+file)
-	require.Contains(t, exits(t, exitOK, "offsets show -o yaml", tr.flags...), "  committed: 120\n")
+	tr.run("partitions list --topics orders", "offsets export --file "+file)
+	require.Contains(t, exits(t, exitOK, "partitions list -o yaml", tr.flags...), "  committed: 120\n")
 	exits(t, exitFailure, "offsets export", tr.flags...)
 	require.NoFileExists(t, file, "one offset is unknown")
 	require.FileExists(t, file+".partial")
@@ -250,7 +250,7 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	require.Len(t, single.resets, 2)
 	require.Equal(t, "120", single.resets[route.Partition{Topic: "orders"}].String())
 
-	tr.run("offsets export --file /nowhere/off.json", "offsets show --topic nope", "offsets export --topics ord.*,nope",
+	tr.run("offsets export --file /nowhere/off.json", "partitions list --topics nope", "offsets export --topics ord.*,nope",
 		`offsets import --yes 'file:{"v":1,"offsets":[{"topic":"orders","partition":9,"offset":1},{"topic":"nope","offset":1}]}'`,
 		`offsets import --yes 'file:{"v":1,"offsets":[{"topic":"orders","offset":-1}]}'`,
 		`offsets import --yes 'file:{"v":2}'`, "offsets import --yes file:nothing")

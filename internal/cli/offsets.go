@@ -50,11 +50,8 @@ func (p committedOffset) id() route.Partition {
 }
 
 func newOffsets() *cobra.Command {
-	show := newPartitionsList() // a cobra alias cannot have another parent
-	show.Use = "show"
-	show.Hidden = true
-	return group("offsets", "Export, import and translate committed offsets", show, newOffsetsExport(),
-		newOffsetsImport(), newOffsetsTranslate())
+	return group("offsets", "Export, import and translate committed offsets",
+		newOffsetsExport(), newOffsetsImport(), newOffsetsTranslate())
 }
 
 func newOffsetsExport() *cobra.Command {

@@ -138,7 +138,7 @@ func TestWaitTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, _, mirror := newAPI(t, 1)
 		mirror.lag = 7
-		newTranscriptOf(t, server).run("wait --topic orders --timeout 50ms", "wait --topic orders --lag 7")
+		newTranscriptOf(t, server).run("wait --topics orders --timeout 50ms", "wait --topics orders --lag 7")
 	})
 }
 
@@ -152,7 +152,7 @@ func TestStatusReportsMissingTopicAndUnknownLag(t *testing.T) {
 		mirror.conditions = []status.Condition{status.TopicMissing.Of(status.ScopeTopic, "order", selection.ReasonMissing)}
 		mirror.partitions[0].Copying, mirror.partitions[0].LagRecords = false, -1
 		mirror.partitions[0].Add(status.RecordTooLarge, "5 MB")
-		newTranscriptOf(t, server).run("status", "wait --topic order --timeout 0s")
+		newTranscriptOf(t, server).run("status", "wait --topics order --timeout 0s")
 	})
 }
 
@@ -164,7 +164,7 @@ func TestInterruptIsReportedAsInterrupted(t *testing.T) {
 	ctx, interrupt := context.WithCancelCause(t.Context())
 	interrupt(errors.New("interrupt signal received"))
 	for line, want := range map[string]int{
-		"wait --topic orders --api " + base:     exitFailure,
+		"wait --topics orders --api " + base:    exitFailure,
 		"topics pause orders --api " + base:     exitFailure,
 		"partitions list -o json --api " + base: exitFailure,
 		"verify --topics orders --target-name b --rename x.{topic} --source " + cluster + " --target " + cluster: exitIncomparable,
@@ -212,10 +212,10 @@ func TestAPartialViewIsMarked(t *testing.T) {
 	require.Contains(t, exits(t, exitFailure, "status --details", at), status.WorkerView)
 	require.Contains(t, exits(t, exitFailure, "status --route default", at), "partial")
 	exits(t, exitFailure, "offsets export", at)
-	for _, line := range []string{"wait", "wait --route default", "wait --topic orders"} {
+	for _, line := range []string{"wait", "wait --route default", "wait --topics orders"} {
 		require.Contains(t, exits(t, exitFailure, line, at), partialView, line)
 	}
-	for _, line := range []string{"topics list", "topics describe orders", "partitions list", "offsets show"} {
+	for _, line := range []string{"topics list", "topics describe orders", "partitions list"} {
 		code, stdout, stderr := command(t.Context(), append(words(line), at, "-o", "json")...)
 		require.Equal(t, exitOK, code, stderr)
 		require.Contains(t, stdout, `"partial": true`, line)

@@ -24,7 +24,6 @@ type topicPatterns struct {
 
 func (p *topicPatterns) flag(set *pflag.FlagSet) {
 	set.Var(p, "topics", "source topics, as `REGEX,...` (default: all)")
-	set.AddFlag(&pflag.Flag{Name: "topic", Value: p, Hidden: true})
 }
 
 // String implements pflag.Value.

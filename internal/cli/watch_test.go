@@ -14,7 +14,7 @@ import (
 
 func TestListsCanBeWatched(t *testing.T) {
 	t.Parallel()
-	for _, words := range []string{"topics list", "topics describe orders", "partitions list", "workers list", "offsets show", "dead-letters list orders"} {
+	for _, words := range []string{"topics list", "topics describe orders", "partitions list", "workers list", "dead-letters list orders"} {
 		t.Run(words, func(t *testing.T) {
 			t.Parallel()
 			ctx, interrupt := context.WithCancel(t.Context())

@@ -127,7 +127,7 @@ func (s *site) pause(t *testing.T, topic string) {
 	s.api.CLI("topics", "pause", topic).OK(t)
 	testkit.AwaitTrue(t, func() bool {
 		var partitions []struct{ State string }
-		decode(t, s.api.CLI("partitions", "list", "--topic", topic, "-o", "json").OK(t), &partitions)
+		decode(t, s.api.CLI("partitions", "list", "--topics", topic, "-o", "json").OK(t), &partitions)
 		return len(partitions) > 0 && !slices.ContainsFunc(partitions, func(p struct{ State string }) bool { return p.State != "paused" })
 	}, "waiting for %s to be paused", topic)
 }

@@ -39,7 +39,7 @@ func TestPreserveOffsets(t *testing.T) {
 	})
 	s.awaitRoute(func(r *status.Route) bool { return r.RecoveryPointSeconds > 0 }) // the records wait for the padding
 	s.Run(harness.Step{Line: "causeway status", Output: "route default (sjc1 -> dca1): padding"})
-	s.Run(command("causeway partitions list --topic " + topic))
+	s.Run(command("causeway partitions list --topics " + topic))
 	for _, path := range []string{"/readyz", "/api/v1/wait?timeout=10ms"} {
 		require.Error(t, s.api.Get(path).Err(), path)
 	}

@@ -89,7 +89,7 @@ func TestPromotedTopicReceivesNothingAfterTheStateWentBack(t *testing.T) {
 			require.Contains(t, d.run("restore "+d.backup), "orders", "the output names the omitted topic")
 		}
 
-		d.run("wait --topic clicks --route default")
+		d.run("wait --topics clicks --route default")
 		require.Equal(t, 4, d.b.count("orders"))
 		d.requireEqual("clicks")
 		require.NotContains(t, d.run("topics list --route default"), "orders")
@@ -114,9 +114,9 @@ func TestRestoreBringsBackEverythingAfterTheStateWasLost(t *testing.T) {
 		d.mirror()
 		d.run("wait", "topics remove --yes secret", "topics add manual", "topics limit clicks --records-per-second 5000",
 			"wait", "promote --yes --topics orders", "routes add extra --source source --target target --topics audit",
-			"wait --topic audit", "routes pause extra", "backup --file "+d.backup)
+			"wait --topics audit", "routes pause extra", "backup --file "+d.backup)
 		d.a.write("orders", "clicks", "manual") // the checkpoints of the backup become old
-		d.run("wait --topic clicks", "wait --topic manual")
+		d.run("wait --topics clicks", "wait --topics manual")
 		d.loseState()
 
 		d.a.write("clicks", "manual", "audit")
@@ -139,7 +139,7 @@ func TestRestoreBringsBackEverythingAfterTheStateWasLost(t *testing.T) {
 		restored := d.run("backup --route default")
 		require.Contains(t, restored, `"records_per_second":5000`)
 		require.Regexp(t, `"ownership":.*"promoted":true`, restored, "no other route may claim the topic")
-		d.run("routes resume extra", "wait --topic audit")
+		d.run("routes resume extra", "wait --topics audit")
 		d.requireEqual("audit")
 
 		d.b.write("orders")
@@ -176,13 +176,13 @@ func TestRestoreDoesNotUndoALaterCutover(t *testing.T) {
 			"wait --topics orders", "promote --to source --yes --topics orders", "failback --yes --topics orders",
 			"restore "+d.backup)
 		d.a.write("orders")
-		d.run("wait --route default --topic orders")
+		d.run("wait --route default --topics orders")
 		require.Equal(t, 8, d.b.count("orders"))
 
 		d.Stop() // the lineage record must no longer list the promotion either
 		d.mirror()
 		d.a.write("orders")
-		d.run("wait --route default --topic orders")
+		d.run("wait --route default --topics orders")
 		require.Equal(t, 12, d.b.count("orders"))
 	})
 }
@@ -202,7 +202,7 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 		d.run("wait --topics orders", "promote --to source --yes --topics orders", "backup --file "+d.backup,
 			"failback --yes --topics orders")
 		d.a.write("orders")
-		d.run("wait --route default --topic orders")
+		d.run("wait --route default --topics orders")
 		d.loseState()
 		if row.lineageDeleted {
 			groups, err := d.b.Admin.ListGroups(t.Context())
@@ -234,7 +234,7 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 		d.awaitCondition(status.CheckpointMissing, "--route default")
 		d.run("partitions reset --yes --topic orders --partition 0 --to target --route default",
 			"partitions reset --yes --topic orders --partition 1 --to target --route default",
-			"wait --route default --topic orders")
+			"wait --route default --topics orders")
 		require.Equal(t, 16, d.b.count("orders"))
 		d.requireEqual("orders")
 	})
@@ -309,7 +309,7 @@ func TestBackupAndExportFailAfterTheStateWasLost(t *testing.T) {
 		"an added topic": {before: []string{"topics add manual", "wait"}, flags: "--start target"},
 		"a promotion":    {before: []string{"promote --yes --topics orders"}, flags: "--start target"},
 		"an added route": {
-			before: []string{"routes add extra --source source --target target --topics manual", "wait --topic manual"},
+			before: []string{"routes add extra --source source --target target --topics manual", "wait --topics manual"},
 			flags:  "--start target", onlyFileShowsLoss: true,
 		},
 	}, func(t *testing.T, d *deployment, row row) {
@@ -325,7 +325,7 @@ func TestBackupAndExportFailAfterTheStateWasLost(t *testing.T) {
 		d.loseState()
 		d.mirror(row.flags)
 		if row.flags != "" {
-			d.run("wait --topic clicks")
+			d.run("wait --topics clicks")
 		}
 		d.refused("backup --file " + d.backup)
 		if !row.onlyFileShowsLoss {
@@ -344,7 +344,7 @@ func TestBackupSucceedsAfterTopicsAndRoutesWereRemoved(t *testing.T) {
 		d.a.write("orders", "manual", "audit")
 		d.mirror()
 		d.run("wait", "topics add manual", "wait", "routes add extra --source source --target target --topics audit",
-			"wait --topic audit", "backup --file "+d.backup)
+			"wait --topics audit", "backup --file "+d.backup)
 
 		d.run("routes remove --yes extra", "topics remove --yes manual", "topics remove --yes orders", "backup --file "+d.backup)
 		kept, err := filepath.Glob(d.backup + ".*")

@@ -138,7 +138,7 @@ func TestRandomRouteChangesCopyEachRecordOnce(t *testing.T) {
 				case 6:
 					d.restartWith(slices.Repeat([]string{routeOf("ab", "'.*t'")}, random.IntN(2))...)
 				default: // the timeout only decides how far the routes get
-					try("wait --topic audit --timeout 1s")
+					try("wait --topics audit --timeout 1s")
 				}
 			}
 			for n := range 3 {

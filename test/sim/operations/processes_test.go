@@ -85,7 +85,7 @@ server:
 		leader.awaitOutput("orders", "topics list"+asOperator)
 		follower := d.start(flags + " --id follower")
 		follower.awaitOutput("follower", "topics describe orders"+asOperator)
-		follower.run("wait --topic orders" + asOperator) // queries both workers
+		follower.run("wait --topics orders" + asOperator) // queries both workers
 		follower.awaitOutput(`"state": "planned"`, "promote --dry-run -o json"+asViewer)
 		require.Contains(t, follower.refused("promote --yes"+asViewer), "http 403")
 		follower.run("topics pause orders" + asOperator)
@@ -270,7 +270,7 @@ func TestRunRetriesAnUnreachableSource(t *testing.T) {
 		require.NoError(t, d.get("/healthz").Err())
 
 		d.bed.Network.Set(d.a.address, "*", simulation.Up)
-		d.run("wait --topic orders")
+		d.run("wait --topics orders")
 		d.Stop()
 	})
 }

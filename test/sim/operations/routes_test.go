@@ -30,7 +30,7 @@ func TestCommandsCoverAllRoutes(t *testing.T) {
 		}
 		require.Equal(t, []string{"ac"}, routesOf("topics list --route ac"))
 		d.awaitExit(exitOK, "status")
-		d.run("topics describe payments", "wait --topic orders", "routes describe ac")
+		d.run("topics describe payments", "wait --topics orders", "routes describe ac")
 		d.refused("wait --topics orders,audit --timeout 0s")
 
 		// A paused route is not a success, even while it has no lag.
@@ -178,7 +178,7 @@ func TestPromotionOutlastsARename(t *testing.T) {
 		d.a.write("orders", "clicks")
 		d.startRoutes("{name: new" + settings)
 		d.awaitCondition(status.Promoted)
-		d.run("wait --topic clicks")
+		d.run("wait --topics clicks")
 		d.refused("restore --route new " + d.backup) // the backup has the old name
 
 		// A route that selects only the promoted topic is no rename.

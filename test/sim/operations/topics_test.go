@@ -24,9 +24,9 @@ func TestRunMirrorsStopsAndResumes(t *testing.T) {
 		d.a.create("orders", "secret")
 		d.a.write("orders")
 		for range 3 {
-			d.start("--topics .*,absent --exclude secret --rename {source}.{topic}").run("wait --topic orders")
+			d.start("--topics .*,absent --exclude secret --rename {source}.{topic}").run("wait --topics orders")
 			d.a.write("orders")
-			excluded := d.run("wait --topic orders", "topics list --excluded")
+			excluded := d.run("wait --topics orders", "topics list --excluded")
 			require.Contains(t, excluded, "secret")
 			require.Contains(t, excluded, "absent")
 			d.requireNotReady("absent")
@@ -66,7 +66,7 @@ func TestEveryAdminCommandWorksWithAStateDirectory(t *testing.T) {
 
 		d.a.write("audit")
 		d.start(flags)
-		topics := d.run("wait --topic audit", "topics list")
+		topics := d.run("wait --topics audit", "topics list")
 		require.Regexp(t, `(?m)^audit .* manual$`, topics)
 		require.Regexp(t, `(?m)^orders .*1 paused.* discovered$`, topics)
 		require.NotContains(t, topics, "clicks")
@@ -173,7 +173,7 @@ func TestTopicWithAnInvalidTargetNameIsHalted(t *testing.T) {
 		d.useStateDir()
 		d.a.create("orders", long)
 		d.a.write("orders")
-		d.start("--topics .* --rename {source}.{topic}").run("wait --topic orders")
+		d.start("--topics .* --rename {source}.{topic}").run("wait --topics orders")
 		require.Regexp(t, long+"-0.*rename: ", d.refused("wait --timeout 1s"))
 		d.requireNotReady(`"halted":["` + long + `-0","` + long + `-1"]`)
 		require.Regexp(t, "error .*halted.*"+long+".*rename: ", d.refused("status"))
@@ -185,7 +185,7 @@ func TestNewTopicIsFoundInTimeAndCopiedFromItsStart(t *testing.T) {
 		d.useStateDir()
 		d.a.create("orders")
 		d.a.write("orders")
-		d.start("--topics .* --start latest" + d.config("route: {topics: {discover_interval: 5s}}")).run("wait --topic orders")
+		d.start("--topics .* --start latest" + d.config("route: {topics: {discover_interval: 5s}}")).run("wait --topics orders")
 
 		created := time.Now()
 		d.a.create("later")
@@ -292,9 +292,9 @@ func TestMistypedTopicFailsWaitAndVerify(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		d.a.create("log1", "orders")
 		flags := d.startTopics(`include: ["log1|odrers"]`)
-		d.run("wait --topic log1")
+		d.run("wait --topics log1")
 		require.Contains(t, d.refused("wait --timeout 1s"), `"orders"`)
-		require.Contains(t, d.refused("wait --topic Log1 --timeout 0s"), `"log1"`)
+		require.Contains(t, d.refused("wait --topics Log1 --timeout 0s"), `"log1"`)
 		require.Contains(t, d.exits(exitIncomparable, "verify"+flags), `"orders"`)
 	})
 }
