@@ -317,6 +317,10 @@ func (c *client) setMode(ctx context.Context, subject, mode string) error {
 	return c.do(ctx, http.MethodPut, pathOf("/mode", subject), modeBody{mode}, nil)
 }
 
+func (c *client) setGlobalMode(ctx context.Context, mode string) error {
+	return c.do(ctx, http.MethodPut, "/mode", modeBody{mode}, nil)
+}
+
 func (c *client) removeMode(ctx context.Context, subject string) error {
 	return c.do(ctx, http.MethodDelete, pathOf("/mode", subject), nil, nil)
 }

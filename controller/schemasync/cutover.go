@@ -55,7 +55,7 @@ func (s *Syncer) Follow(ctx context.Context, promoted bool) companion.Outcome {
 
 	outcome.Advice = useRegistry(s.target)
 	s.active.retries.retryNow()
-	reservedID, err := s.active.check(ctx, companion.Usage{HasPromoted: true})
+	reservedID, err := s.prepareTarget(ctx, companion.Usage{HasPromoted: true})
 	if reservedID != 0 {
 		change := fmt.Sprintf("reserve the IDs up to %s in the schema registry of %s", human.Count(reservedID), s.target.Cluster)
 		outcome.Changes = append(outcome.Changes, change)

@@ -52,6 +52,7 @@ type Syncer struct {
 	reserver       *reserver
 	active         *activeWatch
 	imported       prometheus.Counter
+	wholeImport    *importEnder
 	wake           chan struct{}
 
 	moves     atomic.Int64                     // counts the calls of Follow
@@ -93,6 +94,13 @@ func New(cfg Config, deps Deps) *Syncer {
 	s.store = stateStore{offsets.Table[storedState]{Store: deps.Store, Name: "schemas"}}
 	s.reserver = &reserver{events: deps.Events}
 	s.active = &activeWatch{source: s.source, target: s.target, store: s.store, reserver: s.reserver}
+	s.wholeImport = &importEnder{
+		source:   s.source,
+		target:   s.target,
+		pending:  offsets.Table[wholeImport]{Store: deps.Store, Name: "registry-import"},
+		store:    s.store,
+		reserver: s.reserver,
+	}
 	s.registerMetrics()
 	return s
 }
@@ -157,7 +165,7 @@ func (s *Syncer) runRound(ctx context.Context, registries *contextPairs, thoroug
 	if err != nil {
 		return err
 	}
-	_, activeErr := s.active.check(ctx, usage)
+	_, activeErr := s.prepareTarget(ctx, usage)
 	stored, err := s.store.load(ctx)
 	if err != nil {
 		return err
@@ -199,6 +207,14 @@ func (s *Syncer) runRound(ctx context.Context, registries *contextPairs, thoroug
 	}
 	source, target := registries.worstViews()
 	return errors.Join(activeErr, modeErr, err, source.err, target.err)
+}
+
+// prepareTarget makes the target fit for producers, as far as that does not need the source. It returns the ID of a new
+// placeholder, or 0.
+func (s *Syncer) prepareTarget(ctx context.Context, usage companion.Usage) (reservedID int, err error) {
+	importErr := s.wholeImport.finish(ctx)
+	reservedID, err = s.active.check(ctx, usage) // also after an error, because it reports a target without a range
+	return reservedID, errors.Join(importErr, err)
 }
 
 // emitConflicts emits one event for the topics and the subjects that had no conflict in the round before.
