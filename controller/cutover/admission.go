@@ -132,14 +132,42 @@ func (a admission) record(ctx context.Context, topics []string) error {
 	switch {
 	case len(copies) == 0:
 	case opposite != nil:
-		if err := opposite.store(ctx, copies); err != nil {
-			return err
-		}
-		if err := opposite.stop(ctx, slices.Sorted(maps.Keys(copies))); err != nil {
+		if err := storeCopies(ctx, opposite, copies); err != nil {
 			return err
 		}
 	case both.own.direction == route.Reverse:
 		return fmt.Errorf("%w: this process does not lead the forward direction", offsets.ErrUnavailable)
 	}
 	return a.pair.own.store(ctx, own)
+}
+
+// completeCopies gives the forward direction the records that only the reverse direction has, for example after the restore
+// of a backup that is older than a topic. Only the forward direction can retire such a topic. A forward direction without
+// any promotion has lost its state, and waits for a restore.
+func (a admission) completeCopies(ctx context.Context) error {
+	both := a.pair.directions()
+	forward, _ := a.pair.opposite()
+	if both.own.direction == route.Forward || forward == nil || both.opposite == nil || len(both.opposite.Promoted) == 0 {
+		return nil
+	}
+
+	copies := map[string]topicstate.Transition{}
+	for name, topic := range both.own.mirrored {
+		record := both.own.Records[name]
+		if record.Is(topicstate.Source, topicstate.Mirrored) && both.opposite.Records[topic.Target].Phase == topicstate.None {
+			copies[topic.Target] = topicstate.Transition{State: record.Flipped(), Target: name}
+		}
+	}
+	if len(copies) == 0 {
+		return nil
+	}
+	return storeCopies(ctx, forward, copies)
+}
+
+// storeCopies tells a direction that the opposite one mirrors some of its source topics.
+func storeCopies(ctx context.Context, in direction, copies map[string]topicstate.Transition) error {
+	if err := in.store(ctx, copies); err != nil {
+		return err
+	}
+	return in.stop(ctx, slices.Sorted(maps.Keys(copies)))
 }

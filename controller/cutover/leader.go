@@ -332,7 +332,13 @@ func (l *leader) load(ctx context.Context) error {
 // checkPromoted updates what the status shows about the promoted topics.
 func (l *leader) checkPromoted(ctx context.Context) {
 	// The parts are independent, so all run even if one fails.
-	parts := []func(context.Context) error{l.own.listTopics, l.gaps.Read, l.updateListing, l.watcher.CheckSource}
+	parts := []func(context.Context) error{
+		l.own.listTopics,
+		l.gaps.Read,
+		l.admission.completeCopies,
+		l.updateListing,
+		l.watcher.CheckSource,
+	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
 			l.log.Debug("failed to check the promoted topics; retrying", "error", err)

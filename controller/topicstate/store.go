@@ -108,7 +108,9 @@ func (s *Store) Restore(
 		case record.Promotion == nil || !found:
 		case latest.Plan == record.Promotion.Plan && !latest.Ended:
 			current = append(current, name)
-		case latest.Plan == record.Promotion.Plan || latest.Generation > record.Generation:
+		case latest.Plan != record.Promotion.Plan && 0 < latest.Generation && latest.Generation < record.Generation:
+			// The lineage record has missed this promotion. Without that proof, the backup counts as the older one.
+		default:
 			omitted = append(omitted, name)
 		}
 	}
