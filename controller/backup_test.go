@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/state/backup"
@@ -83,7 +84,7 @@ func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	w := &watched{fakeCluster: r.cluster}
 	term := newTerm(r.Controller, w)
-	saved := state.Snapshot{Version: state.Version, Topics: []state.Topic{
+	saved := state.Snapshot{Version: format.Version, Topics: []state.Topic{
 		{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}, Off: []int32{1}, Settings: &route.TopicSettings{Paused: true}},
 	}}
 	require.NoError(t, restore(t.Context(), term, saved))
@@ -170,9 +171,9 @@ func TestRestoreRejectsInvalidTopicsAndPartitions(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	term := newTerm(r.Controller, r.cluster)
 	for name, saved := range map[string]state.Snapshot{
-		"exclusion": {Version: state.Version, Excluded: []string{"a/b"}},
-		"off":       {Version: state.Version, Topics: []state.Topic{{Topic: "t", Partitions: 1, Off: []int32{1}}}},
-		"owner":     {Version: state.Version, Topics: []state.Topic{{Topic: "t", Partitions: 1, Owners: map[int32]string{-1: "w1"}}}},
+		"exclusion": {Version: format.Version, Excluded: []string{"a/b"}},
+		"off":       {Version: format.Version, Topics: []state.Topic{{Topic: "t", Partitions: 1, Off: []int32{1}}}},
+		"owner":     {Version: format.Version, Topics: []state.Topic{{Topic: "t", Partitions: 1, Owners: map[int32]string{-1: "w1"}}}},
 	} {
 		var invalid *route.InvalidError
 		require.ErrorAs(t, restore(t.Context(), term, saved), &invalid, name)
@@ -245,7 +246,7 @@ func TestBackupFailsUntilARestoreHasFinished(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Backup.Dir = dir
 	r := newRig(t, cfg, "w1")
-	saved := state.Snapshot{Version: state.Version, Topics: []state.Topic{{Topic: "a", Partitions: 1}, {Topic: "b", Partitions: 1}}}
+	saved := state.Snapshot{Version: format.Version, Topics: []state.Topic{{Topic: "a", Partitions: 1}, {Topic: "b", Partitions: 1}}}
 	requireNoBackup := func() {
 		next := newTerm(r.Controller, r.cluster)
 		_, err := next.Backups.Backup(t.Context())
@@ -294,7 +295,7 @@ func TestRouteThatAwaitsARestoreHasNoBackupAndNoTopics(t *testing.T) {
 				require.True(t, status.Has(topicConditions(term), status.AwaitingRestore))
 				require.Empty(t, term.State().TopicNames())
 
-				require.NoError(t, restore(t.Context(), term, state.Snapshot{Version: state.Version, Topics: []state.Topic{{Topic: "orders", Partitions: 2}}}))
+				require.NoError(t, restore(t.Context(), term, state.Snapshot{Version: format.Version, Topics: []state.Topic{{Topic: "orders", Partitions: 2}}}))
 				synctest.Wait()
 				require.False(t, status.Has(topicConditions(term), status.AwaitingRestore))
 				require.NoError(t, term.Topics.Add(t.Context(), "manual", 2))

@@ -6,9 +6,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strconv"
+
+	"github.com/causeway-mirror/causeway/internal/format"
 )
 
 // Blobs is a table of JSON values that can be too large for a row. Each value is compressed and split into chunks. Save a
@@ -62,17 +65,22 @@ func (t Blobs) Load(ctx context.Context, b Blob, into any) error {
 		packed.Write(rows[key])
 	}
 
-	corrupt := func(err error) error {
-		return fmt.Errorf("read %s of table %s: %w: %w", b.Name, t.Name, ErrCorrupt, err)
-	}
-	r, err := gzip.NewReader(&packed)
-	if err != nil {
-		return corrupt(err)
-	}
-	if err := json.NewDecoder(r).Decode(into); err != nil {
-		return corrupt(err)
+	if err := decodePacked(&packed, into); err != nil {
+		return unreadableTable("read "+b.Name+" of table "+t.Name, err)
 	}
 	return nil
+}
+
+func decodePacked(packed io.Reader, into any) error {
+	r, err := gzip.NewReader(packed)
+	if err != nil {
+		return err
+	}
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	return format.Decode(text, into)
 }
 
 // Delete deletes chunks.

@@ -9,13 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
-
-// FormatVersion is the version of the stored checkpoints, route states, tables and topic records. Adding, removing or
-// redefining a field requires a new version, because a reader that misinterprets a checkpoint would duplicate or lose
-// records.
-const FormatVersion = 1
 
 // Checkpoint is the stored mirroring progress of one source partition. All forwarded records before SourceOffset have
 // been acknowledged by the target with acks=all.
@@ -100,7 +96,7 @@ type checkpointFields Checkpoint
 // MarshalJSON encodes the checkpoint in the versioned format.
 func (c Checkpoint) MarshalJSON() ([]byte, error) {
 	c.AckedAt = c.AckedAt.UTC()
-	return json.Marshal(storedCheckpoint{FormatVersion, c.Partition.Topic, c.Partition.Partition, checkpointFields(c)})
+	return json.Marshal(storedCheckpoint{format.Version, c.Partition.Topic, c.Partition.Partition, checkpointFields(c)})
 }
 
 // UnmarshalJSON decodes the versioned format strictly. An unknown version, an unknown or missing field, or an invalid
@@ -221,15 +217,13 @@ func decodeStrict[T any](text []byte, into *T) error {
 	if err != nil {
 		return err
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
+	if err := format.Decode(text, into); err != nil {
 		return err
 	}
 	return missing(reflect.TypeFor[T](), present)
 }
 
-// CheckVersion splits a JSON object into its fields, and returns a *VersionError unless "v" is FormatVersion.
+// CheckVersion splits a JSON object into its fields, and applies format.CheckVersion to its field "v".
 func CheckVersion(text []byte) (fields map[string]*json.RawMessage, err error) {
 	if err = json.Unmarshal(text, &fields); err != nil {
 		return nil, err
@@ -241,17 +235,14 @@ func CheckVersion(text []byte) (fields map[string]*json.RawMessage, err error) {
 	if err := json.Unmarshal(*fields["v"], &version); err != nil {
 		return fields, err
 	}
-	if version != FormatVersion {
-		return fields, &VersionError{Got: version, Known: FormatVersion}
-	}
-	return fields, nil
+	return fields, format.CheckVersion(version)
 }
 
 // decodeCanonical decodes a text that is exactly what this version writes, and reports false for any other text. Such a
 // text has no unknown or missing field. This test takes less than half the time of the search for those fields, and a
 // leader reads every checkpoint several times a minute.
 func decodeCanonical[T any](text []byte) (value T, ok bool) {
-	current := bytes.HasPrefix(text, fmt.Appendf(nil, `{"v":%d,`, FormatVersion))
+	current := bytes.HasPrefix(text, fmt.Appendf(nil, `{"v":%d,`, format.Version))
 	if !current || bytes.Contains(text, []byte("null")) || json.Unmarshal(text, &value) != nil {
 		return value, false
 	}

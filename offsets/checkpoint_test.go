@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -21,7 +22,7 @@ func example() Checkpoint {
 	}
 }
 
-// This is the stored format in files and in ZooKeeper. Changing it requires a new FormatVersion.
+// This is the stored format in files and in ZooKeeper. It must not change.
 const exampleText = `{"v":1,"topic":"orders","partition":3,"source_offset":1200,"target_offset":1190,"sequence":1180,"producer_id":4001,` +
 	`"producer_epoch":2,"source_topic_id":"AQAAAAAAAAAAAAAAAAAAAA","target_topic_id":"AgAAAAAAAAAAAAAAAAAAAA","leader_epoch":7,` +
 	`"fingerprint":"1:ab","writer":"w1","opened":true,"clean":true,"acked_at":"2026-01-02T03:04:05.000000006Z"}`
@@ -39,7 +40,7 @@ func TestCheckpointJSON(t *testing.T) {
 func TestCheckpointIsReadStrictly(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, old, replacement, want string }{
-		{"newer version", `"v":1`, `"v":99`, "version 99"},
+		{"newer version", `"v":1`, `"v":99`, `"v":99`},
 		{"no version", `"v":1,`, ``, `"v"`},
 		{"null version", `"v":1`, `"v":null`, `"v"`},
 		{"unknown field", `"v":1`, `"v":1,"shard":4`, "shard"},
@@ -65,9 +66,42 @@ func TestCheckpointIsReadStrictly(t *testing.T) {
 			require.Equal(t, example(), got, "a failed decode must not modify the checkpoint")
 		})
 	}
-	var version *VersionError
-	require.ErrorAs(t, json.Unmarshal([]byte(`{"v":7}`), new(Checkpoint)), &version)
-	require.Equal(t, 7, version.Got)
+}
+
+func TestCheckpointOfANewerReleaseIsNotCalledCorrupt(t *testing.T) {
+	t.Parallel()
+	for _, added := range []string{`"v":2`, `"v":1,"later":1`, `"v":1,"mode":{"later":1}`, `"v":1,"owners":[{"later":1}]`} {
+		text := strings.Replace(exampleText, `"v":1`, added, 1)
+		err := Unreadable(json.Unmarshal([]byte(text), new(Checkpoint)))
+		require.True(t, format.IsNewer(err), "%s: %v", added, err)
+		require.ErrorIs(t, err, ErrCorrupt, "the other partitions must continue")
+		require.NotContains(t, err.Error(), "corrupt")
+	}
+}
+
+func TestTableKeepsAFieldThatItDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	type older struct{ A int }
+	type newer struct{ A, B int }
+	documents := Documents{}
+	later := Table[newer]{Store: documents, Name: "rows"}
+	require.NoError(t, later.Update(t.Context(), []string{"key"}, func(string, newer, bool) (newer, bool) { return newer{1, 2}, true }))
+
+	table := Table[older]{Store: documents, Name: "rows"}
+	_, err := table.Load(t.Context())
+	require.True(t, format.IsNewer(err), "%v", err)
+	err = table.Update(t.Context(), []string{"key"}, func(string, older, bool) (older, bool) { return older{3}, true })
+	require.True(t, format.IsNewer(err), "%v", err)
+	rows, err := later.Load(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, newer{1, 2}, rows["key"])
+
+	blobs := Blobs{Store: documents, Name: "blobs"}
+	saved, err := blobs.Save(t.Context(), "name", newer{1, 2})
+	require.NoError(t, err)
+	err = blobs.Load(t.Context(), saved, new(older))
+	require.True(t, format.IsNewer(err), "%v", err)
+	require.NotErrorIs(t, err, ErrCorrupt, "a caller would continue without the value")
 }
 
 func TestValidateReportsAllErrors(t *testing.T) {
@@ -162,9 +196,8 @@ func TestRouteOfAnotherVersionIsRejected(t *testing.T) {
 	var got Route
 	require.NoError(t, json.Unmarshal(text, &got))
 	require.Equal(t, r, got)
-	var version *VersionError
-	require.ErrorAs(t, json.Unmarshal([]byte(strings.Replace(string(text), `"v":1`, `"v":2`, 1)), &got), &version)
-	require.Equal(t, VersionError{Got: 2, Known: 1}, *version)
+	err = json.Unmarshal([]byte(strings.Replace(string(text), `"v":1`, `"v":2`, 1)), &got)
+	require.True(t, format.IsNewer(err), "%v", err)
 }
 
 func TestSourceMarksAreStoredTogether(t *testing.T) {

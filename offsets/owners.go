@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/format"
 )
 
 // Owner is one run of a partition on a worker that has not confirmed its stop. The worker may be running, dead or frozen,
@@ -75,7 +77,7 @@ func (o Owners) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(o.encoded, 
 // UnmarshalJSON decodes the result of MarshalJSON.
 func (o *Owners) UnmarshalJSON(text []byte) error {
 	var list []Owner
-	if err := json.Unmarshal(text, &list); err != nil {
+	if err := format.Decode(text, &list); err != nil {
 		return fmt.Errorf("decode owners: %w", err)
 	}
 	*o = ownersOf(list)

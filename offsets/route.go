@@ -9,6 +9,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/format"
 )
 
 // Route is the stored state of a route that is not specific to one partition.
@@ -40,7 +42,7 @@ type routeFields Route
 
 // MarshalJSON encodes the route in the versioned format.
 func (r Route) MarshalJSON() ([]byte, error) {
-	return json.Marshal(storedRoute{FormatVersion, routeFields(r)})
+	return json.Marshal(storedRoute{format.Version, routeFields(r)})
 }
 
 // UnmarshalJSON decodes the versioned format as strictly as [Checkpoint.UnmarshalJSON].

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -76,6 +77,19 @@ var ErrSealed = errors.New("the topic is promoted, so its checkpoint is final")
 // ErrCorrupt means that the stored state cannot be read. Callers must never treat it as "nothing stored".
 var ErrCorrupt = errors.New("stored state is corrupt")
 
+// Unreadable returns the error for a value of one partition or topic that cannot be decoded. It matches ErrCorrupt, so
+// the other topics continue. A value of a newer release is not called corrupt, because that would invite a reset.
+func Unreadable(cause error) error {
+	if format.IsNewer(cause) {
+		return newerValueError{cause}
+	}
+	return fmt.Errorf("%w: %w", ErrCorrupt, cause)
+}
+
+type newerValueError struct{ error }
+
+func (e newerValueError) Unwrap() []error { return []error{ErrCorrupt, e.error} }
+
 // ErrMissing means that a previously stored checkpoint no longer exists. The partition must not restart as if it had
 // never been mirrored. ErrMissing matches ErrCorrupt.
 var ErrMissing = fmt.Errorf("%w: a previously stored checkpoint is missing", ErrCorrupt)
@@ -145,14 +159,6 @@ func (e *StorageError) Error() string { return fmt.Sprintf("%s in %s: %v", e.Op,
 
 // Unwrap returns the cause, so that errors.Is matches errors such as syscall.ENOSPC.
 func (e *StorageError) Unwrap() error { return e.Err }
-
-// VersionError means that stored state has a format version that this release of Causeway does not support.
-type VersionError struct{ Got, Known int }
-
-// Error returns the stored version and the latest supported version.
-func (e *VersionError) Error() string {
-	return fmt.Sprintf("unsupported format version %d (the latest that this Causeway release supports is %d)", e.Got, e.Known)
-}
 
 // Advance decides whether the checkpoint next may be saved over the stored checkpoint old, which is nil if nothing is
 // stored. It returns the checkpoint to store, or the reason for the rejection.

@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/format"
 )
 
 // DocumentStore is the part of a Store that holds named documents. Most callers use it through a Table.
@@ -157,7 +159,7 @@ func (t Table[V]) updateShard(
 		}
 	}
 
-	next, err := json.Marshal(shard[V]{V: FormatVersion, Rows: rows})
+	next, err := json.Marshal(shard[V]{V: format.Version, Rows: rows})
 	switch {
 	case err != nil:
 		return fmt.Errorf("encode document %s: %w", name, err)
@@ -179,15 +181,23 @@ func decodeShard[V any](name string, text []byte) (map[string]V, error) {
 		return stored.Rows, nil
 	}
 
-	corrupt := func(err error) error { return fmt.Errorf("document %s: %w: %w", name, ErrCorrupt, err) }
 	if _, err := CheckVersion(text); err != nil {
-		return nil, corrupt(err)
+		return nil, unreadableTable("document "+name, err)
 	}
-	if err := json.Unmarshal(text, &stored); err != nil {
-		return nil, corrupt(err)
+	if err := format.Decode(text, &stored); err != nil {
+		return nil, unreadableTable("document "+name, err)
 	}
 	if stored.Rows == nil {
-		return nil, corrupt(errors.New("the field rows is null"))
+		return nil, unreadableTable("document "+name, errors.New("the field rows is null"))
 	}
 	return stored.Rows, nil
+}
+
+// unreadableTable returns the error for a part of a table that cannot be decoded. It does not match ErrCorrupt if a newer
+// release has written that part, because some callers continue without a corrupt table.
+func unreadableTable(part string, cause error) error {
+	if format.IsNewer(cause) {
+		return fmt.Errorf("%s: %w", part, cause)
+	}
+	return fmt.Errorf("%s: %w: %w", part, ErrCorrupt, cause)
 }

@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/state/backup"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 )
 
 func backupOperations() []operation {
@@ -48,14 +50,15 @@ func (h backups) export(ctx context.Context, _ none) (state.Snapshot, error) {
 	return h.admin.Backup(ctx)
 }
 
-// parseBackup accepts unknown fields, because a backup from a newer release may have additional fields.
 func parseBackup(p *parser) state.Snapshot {
-	var saved state.Snapshot
 	body := jsonBody[json.RawMessage](p)
 	if p.failed() {
-		return saved
+		return state.Snapshot{}
 	}
-	if err := json.Unmarshal(body, &saved); err != nil {
+	saved, err := convert.Backup(p.request.Context(), body)
+	if format.IsNewer(err) {
+		p.failf("cannot restore the backup: %v", err)
+	} else if err != nil {
 		p.failf("the body is not a backup: %v", err)
 	}
 	return saved

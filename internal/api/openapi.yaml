@@ -2326,5 +2326,5 @@ components:
         records_per_second: {type: number}
         bytes_per_second: {type: number}
         reason: {type: string, description: 'For a silent worker, how long it has not responded. Otherwise empty.'}
-    Backup: {type: object, description: The field v is the version of the backup format., required: [v], properties: {v: {type: integer}}, additionalProperties: {}}
+    Backup: {type: object, description: The field format is the number of the stored format. A restore converts an older one and refuses a newer one., required: [v], properties: {v: {type: integer}, format: {type: integer}}, additionalProperties: {}}
     Next: {type: string, description: The value of the after parameter for the next page. Empty on the last page.}

@@ -39,7 +39,9 @@ type RouteBackend struct {
 	Member      coordination.Member      // may be nil in a process without a worker
 	Coordinator coordination.Coordinator // may be nil in a process without a controller
 	Shared      ownership.Store
-	Close       func() error
+	// OpenFormat checks the format of the state, and converts an older one; see convert.Place.Open.
+	OpenFormat func(context.Context) error
+	Close      func() error
 
 	// The remaining fields are optional. controlplane.Deps describes the first two.
 	Health      monitor.Backend

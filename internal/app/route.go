@@ -176,12 +176,20 @@ func (p *Process) routeCheck(hosted *Route) *coordination.RouteCheck {
 	return check
 }
 
-// verify waits for the backend, and returns an error if its state belongs to another deployment or to another route.
+// verify waits for the backend, and returns an error if its state belongs to another deployment or to another route, or has
+// a format that the process cannot use.
 func (r *Route) verify(ctx context.Context) error {
 	if r.backend.Admit != nil {
 		if err := r.backend.Admit(ctx); err != nil || ctx.Err() != nil {
 			return err
 		}
+	}
+	err := r.backend.OpenFormat(ctx)
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // the route is stopping
+	}
+	if err != nil { // no other route may continue with a part of the state
+		return fmt.Errorf("%w: %w", coordination.ErrRefused, err)
 	}
 	return r.check.Verify(ctx)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -27,6 +28,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
 
@@ -74,9 +76,28 @@ type connection struct {
 	store  kv.Store
 	node   *coordination.Node
 	routes coordination.Catalog
+
+	place     convert.Place
+	opening   backoff.Mutex // all routes start at once, and the format is checked once
+	hasFormat bool          // guarded by opening
+
 	// The store closes replaced if another cluster is at its address. location.monitor then closes lost, which stops
 	// the routes.
 	replaced, lost chan struct{}
+}
+
+// openFormat implements RouteBackend.OpenFormat.
+func (c *connection) openFormat(ctx context.Context, log hclog.Logger) error {
+	if err := c.opening.Lock(ctx); err != nil {
+		return err
+	}
+	defer c.opening.Unlock()
+	if c.hasFormat {
+		return nil
+	}
+	err := c.place.Open(ctx, log)
+	c.hasFormat = err == nil
+	return err
 }
 
 func (c *connection) close() error {
@@ -153,6 +174,7 @@ func (s *state) OpenRoute(
 		Store:       kvstore.New(conn.store, key),
 		Member:      client.Member(),
 		Coordinator: client,
+		OpenFormat:  func(ctx context.Context) error { return conn.openFormat(ctx, loc.log) },
 		Close: func() error {
 			client.Close()
 			return nil
@@ -246,9 +268,14 @@ func (l *location) open(ctx context.Context, acceptNew bool) (*connection, error
 	c := &connection{
 		store:    store,
 		node:     coordination.NewNode(ctx, l.state.node, store, group, l.log),
-		routes:   coordination.NewCatalog(store),
+		routes:   convert.Catalog(coordination.NewCatalog(store)),
+		place:    convert.InStore(store),
 		replaced: replaced,
 		lost:     make(chan struct{}),
+	}
+	if members, shared := group.(coordination.KafkaGroup); shared {
+		c.place.Running = members.Hosts
+		c.place.SessionTimeout = members.SessionTimeout
 	}
 	c.node.Describe(agreement.RouteDigests(l.state.file.Load(), l.name))
 	l.current.Store(c)
@@ -322,10 +349,11 @@ func (l *location) admit(ctx context.Context, node *coordination.Node) error {
 	f := l.state.file.Load()
 	needsCheck := f.Coordination.OnKafka() && l.state.node.Candidate
 	for needsCheck && !l.admitted.Load() && !l.state.reloaded.Load() {
-		if stored, err := node.Selections(ctx); err == nil { // Node.Problem reports the problem of the store
+		stored, err := node.Selections(ctx) // Node.Problem reports the problem of the store
+		if err == nil {
 			return l.admitOnce(f, stored)
 		}
-		if !backoff.Sleep(ctx, admitRetryDelay) {
+		if format.IsNewer(err) || !backoff.Sleep(ctx, admitRetryDelay) { // the check of the format follows
 			break
 		}
 	}
@@ -397,6 +425,9 @@ func FindStateTopic(ctx context.Context, on cluster.Config, defaultName string, 
 func (l *location) Update(ctx context.Context, change func([]byte) ([]byte, error)) error {
 	c, err := l.open(ctx, true)
 	if err != nil {
+		return err
+	}
+	if err = c.openFormat(ctx, l.log); err != nil {
 		return err
 	}
 	return c.routes.Update(ctx, change)

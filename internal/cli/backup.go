@@ -19,10 +19,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/state/backup"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 )
 
 // A backup file holds one JSON object for each direction of a route: the response of GET /api/v1/backup. A file of
@@ -111,7 +113,7 @@ func newBackup() *cobra.Command {
 				objects = append(objects, one.item)
 			}
 			text := []byte(strings.Join(objects, "\n"))
-			return writeBackup(&file, text, errors.Join(found.err, incomplete(&list)), file.cmd.ErrOrStderr())
+			return writeBackup(ctx, &file, text, errors.Join(found.err, incomplete(&list)), file.cmd.ErrOrStderr())
 		},
 	}.command())
 }
@@ -119,12 +121,12 @@ func newBackup() *cobra.Command {
 // writeBackup writes a backup, and returns the result of the command. missing is the reason why the backup lacks
 // routes, or nil. An incomplete backup does not replace the file of --file, which may have the only backup of the
 // missing parts.
-func writeBackup(file *outputFile, text []byte, missing error, stderr io.Writer) (string, error) {
+func writeBackup(ctx context.Context, file *outputFile, text []byte, missing error, stderr io.Writer) (string, error) {
 	all, err := parseBackup(text)
 	if err != nil {
 		return "", errors.Join(missing, fmt.Errorf("failed to parse the backup: %w", err))
 	}
-	replacement, err := compareWithFile(file, all)
+	replacement, err := compareWithFile(ctx, file, all)
 	if err != nil {
 		return "", errors.Join(missing, err)
 	}
@@ -138,7 +140,7 @@ func writeBackup(file *outputFile, text []byte, missing error, stderr io.Writer)
 		last, _ := json.Marshal(routeBackup{Incomplete: missing.Error()}) // a string can always be encoded
 		text = fmt.Appendf(text, "\n%s", last)
 		file = file.partial()
-		if replacement, err = compareWithFile(file, all); err != nil {
+		if replacement, err = compareWithFile(ctx, file, all); err != nil {
 			return "", errors.Join(missing, err)
 		}
 	}
@@ -158,17 +160,18 @@ func writeBackup(file *outputFile, text []byte, missing error, stderr io.Writer)
 }
 
 // compareWithFile returns what would be lost if a backup replaced the file of --file.
-func compareWithFile(file *outputFile, all []routeBackup) (backup.Replacement, error) {
+func compareWithFile(ctx context.Context, file *outputFile, all []routeBackup) (backup.Replacement, error) {
 	if !file.isSet() {
 		return backup.Replacement{}, nil
 	}
 	routes := make([]state.Snapshot, len(all))
 	for i := range all {
-		if err := json.Unmarshal(all[i].text, &routes[i]); err != nil {
+		var err error
+		if routes[i], err = convert.Backup(ctx, all[i].text); err != nil {
 			return backup.Replacement{}, fmt.Errorf("failed to parse the backup: %w", err)
 		}
 	}
-	replacement, err := backup.CompareWithFile(file.path, routes)
+	replacement, err := backup.CompareWithFile(ctx, file.path, routes)
 	return replacement, writeError("--file", file.path, err)
 }
 
@@ -184,6 +187,11 @@ func newRestore() (cmd *cobra.Command) {
 			all, err := parseBackup(text)
 			if err != nil {
 				return "", config.InvalidValue("FILE", args[0], "is not a valid backup: "+err.Error())
+			}
+			for i := range all { // before the first route is restored, so that no file is restored in part
+				if _, err = convert.Backup(ctx, all[i].text); format.IsNewer(err) {
+					return "", fmt.Errorf("cannot restore the backup %s: %w", args[0], err)
+				}
 			}
 			if server.Route != "" && len(all) > 1 { // a backup of one route without checkpoints may be restored to another route
 				all = slices.DeleteFunc(all, func(one routeBackup) bool { return !one.isOf(server.Route) })

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/state/backup"
@@ -252,7 +253,7 @@ func (f *fakeCluster) Move(_ context.Context, p route.Partition, worker string) 
 }
 
 func (f *fakeCluster) Backup(context.Context) (state.Snapshot, error) {
-	saved := state.Snapshot{Version: 1}
+	saved := state.Snapshot{Version: format.Version, Format: format.Current}
 	for _, name := range f.Topics() {
 		saved.Topics = append(saved.Topics, state.Topic{Topic: name, Partitions: f.topics[name]})
 	}
@@ -284,7 +285,7 @@ func (operatorOnly) Leader(context.Context) coordination.Leader {
 func (operatorOnly) Loads() []controller.Load { return nil }
 
 func (operatorOnly) Backup(context.Context) (state.Snapshot, error) {
-	return state.Snapshot{Version: state.Version}, nil
+	return state.Snapshot{Version: format.Version}, nil
 }
 
 // leadership is one controller's view of the leader election.

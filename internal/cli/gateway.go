@@ -31,6 +31,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 )
 
 // gatewayCommand is `causeway gateway`. The struct tags of config.Gateway declare its flags.
@@ -104,6 +105,9 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 			return config.InvalidValue("--state", settings.State, err.Error())
 		}
 		defer store.Close()
+		if err = convert.Gateway(ctx, store, settings.State); err != nil {
+			return config.InvalidValue("--state", settings.State, err.Error())
+		}
 		deps.State = store
 	} else if deps.Report != nil {
 		deps.Log.Warn("without --state, the gateway cannot start while the mirror or the standby is down")

@@ -16,11 +16,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
+	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
 
@@ -377,7 +380,32 @@ func (v *verifyCommand) compare(ctx context.Context, routeConfig *config.Route) 
 			return found, fmt.Errorf("--state %s: %w; the mirror must be stopped", routeConfig.Offsets.Dir, err)
 		}
 		defer store.Close()
-		cfg.Checkpoints = kvstore.New(store, routeConfig.RouteName().ID().StorageKey()).Load
+		if cfg.Checkpoints, err = storedCheckpoints(ctx, store, routeConfig.RouteName().ID()); err != nil {
+			return found, err
+		}
 	}
 	return verify.Run(ctx, cfg)
+}
+
+// storedCheckpoints returns verify.Config.Checkpoints for the state of a stopped mirror, which it does not change.
+func storedCheckpoints(
+	ctx context.Context, state kv.Store, id route.ID,
+) (func(context.Context, []route.Partition) (map[route.Partition]offsets.Checkpoint, error), error) {
+	if err := convert.InStore(state).Check(ctx); err != nil {
+		return nil, err
+	}
+	contents, err := convert.Contents(ctx, id.Direction, kvstore.New(state, id.StorageKey()))
+	if err != nil {
+		return nil, fmt.Errorf("read the checkpoints in %s: %w", state, err)
+	}
+	return func(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+		found := map[route.Partition]offsets.Checkpoint{}
+		for _, p := range parts {
+			byPartition := func(c offsets.Checkpoint, p route.Partition) int { return c.Partition.Compare(p) }
+			if i, stored := slices.BinarySearchFunc(contents.Checkpoints, p, byPartition); stored {
+				found[p] = contents.Checkpoints[i]
+			}
+		}
+		return found, nil
+	}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -22,8 +23,6 @@ type Catalog interface {
 	// Changed receives a value when another process may have changed the document since the last Read.
 	Changed() <-chan struct{}
 }
-
-const catalogVersion = 1
 
 // StoredRoutes is the document in a Catalog. It holds only the names of clusters. Each process finds the addresses and
 // credentials in its own configuration.
@@ -81,21 +80,21 @@ func UpdateRoutes(ctx context.Context, in Catalog, change func(*StoredRoutes) er
 }
 
 func decodeRoutes(text []byte) (StoredRoutes, error) {
-	stored := StoredRoutes{Version: catalogVersion}
+	stored := StoredRoutes{Version: format.Version}
 	if text == nil {
 		return stored, nil
 	}
-	if err := json.Unmarshal(text, &stored); err != nil {
+	if err := format.Decode(text, &stored); err != nil {
 		return stored, fmt.Errorf("decode the stored routes: %w", err)
 	}
-	if stored.Version != catalogVersion {
-		return stored, fmt.Errorf("the stored routes have format version %d, which needs a newer release", stored.Version)
+	if err := format.CheckVersion(stored.Version); err != nil {
+		return stored, fmt.Errorf("decode the stored routes: %w", err)
 	}
 	return stored, nil
 }
 
-// keyCatalog is the versioned key of a store's catalog.
-const keyCatalog = "catalog"
+// KeyCatalog is the versioned key of a store's catalog.
+const KeyCatalog = "catalog"
 
 // storedCatalog implements Catalog with one key of a kv.Store.
 type storedCatalog struct {
@@ -105,19 +104,19 @@ type storedCatalog struct {
 
 // NewCatalog returns the catalog in a store. It is usable until the store is closed.
 func NewCatalog(state kv.Store) Catalog {
-	return &storedCatalog{state: state, watch: state.Watch(keyCatalog)}
+	return &storedCatalog{state: state, watch: state.Watch(KeyCatalog)}
 }
 
 // Read implements Catalog.
 func (c *storedCatalog) Read(ctx context.Context) ([]byte, error) {
 	c.watch.Take()
-	entries, err := c.state.Get(ctx, keyCatalog)
-	return entries[keyCatalog].Value, err
+	entries, err := c.state.Get(ctx, KeyCatalog)
+	return entries[KeyCatalog].Value, err
 }
 
 // Update implements Catalog.
 func (c *storedCatalog) Update(ctx context.Context, change func([]byte) ([]byte, error)) error {
-	return c.state.Update(ctx, []string{keyCatalog}, func(_ string, old []byte) ([]byte, error) { return change(old) })
+	return c.state.Update(ctx, []string{KeyCatalog}, func(_ string, old []byte) ([]byte, error) { return change(old) })
 }
 
 // Changed implements Catalog.

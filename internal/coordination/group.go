@@ -92,6 +92,26 @@ func DefaultKafkaGroup() KafkaGroup {
 // String implements Group.
 func (KafkaGroup) String() string { return "the Kafka group coordinator" }
 
+// Hosts returns the host of each member. It does not join the group.
+func (g KafkaGroup) Hosts(ctx context.Context) (hosts []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, g.SessionTimeout)
+	defer cancel()
+	observer := &groupMember{group: g}
+	if observer.client, err = clients.NewFranz(ctx, g.Cluster, "state"); err != nil {
+		return nil, err
+	}
+	defer observer.client.Close()
+
+	members, err := observer.describeGroup(ctx)
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, fmt.Errorf("describe group %s: %w", g.Name, err)
+	}
+	for id := range members {
+		hosts = append(hosts, strings.TrimPrefix(members[id].ClientHost, "/"))
+	}
+	return hosts, nil
+}
+
 func (g KafkaGroup) keep(ctx context.Context, n *Node) {
 	m := &groupMember{Node: n, group: g}
 	var err error

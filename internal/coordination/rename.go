@@ -132,11 +132,11 @@ func (r *RouteClient) FollowRename(ctx context.Context, s Successor) (former str
 // recognizeRename is step 1. It returns StoredRoutes.Renamed.
 func (r *RouteClient) recognizeRename(ctx context.Context, s Successor) (map[string]string, error) {
 	catalog := &storedCatalog{state: r.node.state}
-	entries, err := r.node.state.Get(ctx, keyCatalog)
+	entries, err := r.node.state.Get(ctx, KeyCatalog)
 	if err != nil {
 		return nil, err
 	}
-	stored, err := decodeRoutes(entries[keyCatalog].Value)
+	stored, err := decodeRoutes(entries[KeyCatalog].Value)
 	if err != nil {
 		return nil, nil //nolint:nilerr,nilnil // the status reports an unreadable catalog, and the file's routes must run
 	}

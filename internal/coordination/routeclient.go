@@ -2,7 +2,6 @@ package coordination
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -157,7 +157,7 @@ func update[V any](ctx context.Context, r *RouteClient, keys []string, change fu
 	return r.node.state.Update(ctx, prefixed, func(key string, text []byte) ([]byte, error) {
 		var old *V
 		if text != nil {
-			if err := json.Unmarshal(text, &old); err != nil {
+			if err := format.Decode(text, &old); err != nil {
 				return nil, fmt.Errorf("decode record %s of %s: %w", key, r.node.state, err)
 			}
 		}

@@ -23,11 +23,11 @@ func (r *RouteClient) Shared() ownership.Store { return shared{r.node.state, r.n
 // Inspect implements ownership.Store.
 func (s shared) Inspect(ctx context.Context, name string) (ownership.Activity, error) {
 	activity := ownership.Activity{Assigned: map[string]bool{}, Running: map[string]bool{}}
-	entries, err := s.Get(ctx, keyCatalog)
+	entries, err := s.Get(ctx, KeyCatalog)
 	if err != nil {
 		return activity, err
 	}
-	catalog, err := decodeRoutes(entries[keyCatalog].Value)
+	catalog, err := decodeRoutes(entries[KeyCatalog].Value)
 	if err != nil {
 		return activity, err
 	}

@@ -1,13 +1,13 @@
 package coordination
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -112,7 +112,7 @@ func (s *snapshot) apply(key string, value []byte, stale map[string]bool, shared
 	topic, rest, _ := strings.Cut(name, "/")
 	switch kind {
 	case keyLeader:
-		return json.Unmarshal(value, &s.leader)
+		return format.Decode(value, &s.leader)
 	case keyFrozen:
 		s.Balancing = value == nil
 	case keyMoved:
@@ -133,7 +133,7 @@ func (s *snapshot) apply(key string, value []byte, stale map[string]bool, shared
 		if value == nil {
 			return nil
 		}
-		err := json.Unmarshal(value, &w)
+		err := format.Decode(value, &w)
 		s.sessions[name] = w.Session
 		return err
 	case keyCommand:
@@ -158,7 +158,7 @@ func (s *snapshot) applyTopic(name string, value []byte, shared singles) error {
 		return nil
 	}
 	var stored storedTopic
-	err := json.Unmarshal(value, &stored)
+	err := format.Decode(value, &stored)
 	topic, invalid := stored.topic(name, shared)
 	if err = errors.Join(err, invalid); err != nil {
 		s.Unreadable[name] = true
@@ -188,7 +188,7 @@ func (s *snapshot) applyPins(topic string, value []byte) error {
 		return nil
 	}
 	var pins map[int32]string
-	err := json.Unmarshal(value, &pins)
+	err := format.Decode(value, &pins)
 	for n, worker := range pins {
 		s.Pins[route.Partition{Topic: topic, Partition: n}] = worker
 	}
@@ -229,7 +229,7 @@ func decodeInto[K comparable, V any](into map[K]V, key K, value []byte) error {
 		return nil
 	}
 	var decoded V
-	if err := json.Unmarshal(value, &decoded); err != nil {
+	if err := format.Decode(value, &decoded); err != nil {
 		return err
 	}
 	into[key] = decoded

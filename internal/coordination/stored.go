@@ -2,10 +2,10 @@ package coordination
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 )
@@ -45,7 +45,7 @@ func ReadStored(ctx context.Context, state kv.Store) (map[string]Stored, error) 
 			return nil, err
 		}
 		var record Route
-		if err = json.Unmarshal(entries[key].Value, &record); err != nil {
+		if err = format.Decode(entries[key].Value, &record); err != nil {
 			return nil, fmt.Errorf("decode the record %s in %s: %w", key, state, err)
 		}
 		if all[name], err = NewStored(ctx, name, record, shared{Store: state}); err != nil {

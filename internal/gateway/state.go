@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kv"
 )
 
@@ -47,7 +48,7 @@ func (d *stateDirectory) load(ctx context.Context) (storedState, error) {
 	var record stateRecord
 	entries, err := d.store.Get(ctx, stateKey)
 	if entry, found := entries[stateKey]; found {
-		err = json.Unmarshal(entry.Value, &record)
+		err = format.Decode(entry.Value, &record)
 	}
 	if err != nil || record.Directive == nil || len(record.SwitchChunks) == 0 {
 		return record.storedState, err
@@ -61,7 +62,7 @@ func (d *stateDirectory) load(ctx context.Context) (storedState, error) {
 	for _, key := range record.SwitchChunks {
 		text = append(text, entries[key].Value...)
 	}
-	if err := json.Unmarshal(text, &record.Directive.Switch); err != nil {
+	if err := format.Decode(text, &record.Directive.Switch); err != nil {
 		return storedState{}, fmt.Errorf("decode the switch: %w", err)
 	}
 	d.latest = record.Directive.Switch

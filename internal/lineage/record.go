@@ -147,7 +147,7 @@ func (p Promotion) From(cluster string) bool {
 // ErrInvalidRecord means that a text is not a lineage record, or has an unsupported version.
 var ErrInvalidRecord = errors.New("invalid or unsupported offset metadata in a group __causeway.*")
 
-// Parse decodes a lineage record. It ignores unknown fields, so that later releases can add fields. Errors wrap
+// Parse decodes a lineage record. It ignores unknown fields, because other deployments can run any release. Errors wrap
 // ErrInvalidRecord.
 func Parse(text string) (Record, error) {
 	var m Record

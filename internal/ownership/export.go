@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -48,7 +49,7 @@ func (t *Table) add(ctx context.Context, all Exported, match func(owner) bool) e
 	}
 	return t.Store.Update(ctx, keys, func(key string, old []byte) ([]byte, error) {
 		var r record
-		if old != nil && json.Unmarshal(old, &r) != nil {
+		if old != nil && format.Decode(old, &r) != nil {
 			return old, nil //nolint:nilerr // the topic halts with an error that names the record
 		}
 		stored := slices.Clone(r)

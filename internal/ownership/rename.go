@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"path"
 	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/format"
 )
 
 // Owned describes a source topic that a route owns.
@@ -54,7 +56,7 @@ func changeAll(ctx context.Context, store Store, change func(topic string, o *ow
 		mu.Lock()
 		defer mu.Unlock()
 		var r record
-		if json.Unmarshal(old, &r) != nil {
+		if format.Decode(old, &r) != nil {
 			return old, nil // the topic halts with an error that names the record
 		}
 		for i := range r {

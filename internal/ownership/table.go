@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -167,9 +168,11 @@ func (t *Table) update(
 		topic := strings.TrimPrefix(key, prefix)
 		r := record{}
 		delete(failed, topic)
-		if old != nil && json.Unmarshal(old, &r) != nil {
-			failed[topic] = offsets.WrapError("read the owner record "+key, offsets.ErrCorrupt)
-			return old, nil
+		if old != nil {
+			if err := format.Decode(old, &r); err != nil {
+				failed[topic] = offsets.WrapError("read the owner record "+key, offsets.Unreadable(err))
+				return old, nil
+			}
 		}
 		if err := change(scope, topic, &r); err != nil {
 			failed[topic] = err

@@ -8,6 +8,6 @@
 //   - A migration is an Export and an Import between two stopped backends, with a stricter conflict rule:
 //     Snapshot.Without fails if the destination has an entry that differs from the snapshot.
 //
-// To add a kind of state, give Snapshot a field and add an entry to kinds, both in snapshot.go. A new offsets.Table
-// needs no change, because the checkpoint store is copied without knowing its tables.
+// New state belongs in a new offsets.Table, because a Snapshot must not gain a field. The checkpoint store is copied without
+// knowing its tables.
 package state

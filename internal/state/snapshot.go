@@ -8,17 +8,16 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Version is the version of Snapshot that this code writes and reads.
-const Version = 1
-
 // Snapshot is the stored state of one route. It omits the records that the processes write again when they start.
 type Snapshot struct {
 	Version  int       `json:"v"`
+	Format   int       `json:"format"` // format.Current; see convert.Backup for the others
 	Route    string    `json:"route"`
 	Time     time.Time `json:"time"`
 	Topics   []Topic   `json:"topics"`
@@ -95,7 +94,7 @@ func kinds() []kind {
 // Export reads the state of a route. current is a result of from.Cluster.State. The caller fills the fields that
 // describe the snapshot: Route, Name, Time and Definition.
 func Export(ctx context.Context, from Backend, current *coordination.State, purpose Purpose) (*Snapshot, error) {
-	snapshot := &Snapshot{Version: Version}
+	snapshot := &Snapshot{Version: format.Version, Format: format.Current}
 	for _, k := range kinds() {
 		if k.only != 0 && k.only != purpose {
 			continue
@@ -129,8 +128,8 @@ func Import(ctx context.Context, to Backend, snapshot *Snapshot) error {
 
 // Validate returns *route.InvalidError if the snapshot is invalid.
 func (s *Snapshot) Validate() error {
-	if s.Version != Version {
-		return &route.InvalidError{Key: "v", Value: s.Version, Reason: fmt.Sprintf("must be %d", Version)}
+	if s.Version != format.Version {
+		return &route.InvalidError{Key: "v", Value: s.Version, Reason: fmt.Sprintf("must be %d", format.Version)}
 	}
 	for _, k := range kinds() {
 		if k.validate == nil {

@@ -53,6 +53,7 @@ func (b *backend) OpenRoute(
 		Member:      r.Member,
 		Coordinator: r.Coordinator,
 		Shared:      r.Shared,
+		OpenFormat:  r.OpenFormat,
 		Monitor:     r.Run,
 		Close:       r.Close,
 	}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -77,10 +78,10 @@ func (s *Store) decode(key string, value []byte, into any) error {
 	if own, ok := into.(json.Unmarshaler); ok {
 		err = own.UnmarshalJSON(value) // json.Unmarshal would scan the text two more times
 	} else {
-		err = json.Unmarshal(value, into)
+		err = format.Decode(value, into)
 	}
 	if err != nil {
-		return fmt.Errorf("key %s of %s: %w: %w", key, s.state, offsets.ErrCorrupt, err)
+		return fmt.Errorf("key %s of %s: %w", key, s.state, offsets.Unreadable(err))
 	}
 	return nil
 }

@@ -109,6 +109,7 @@ func (d *deployment) open(ctx context.Context, cfg *config.Route) (*side, error)
 		opened.problem = stored.Health.Problem
 		opened.close = stored.Close
 		opened.shared = stored.Shared
+		opened.openFormat = stored.OpenFormat
 		return opened, nil
 	}
 	stored, err := d.zk.Route(ctx, cfg, prometheus.NewRegistry(), d.log)
@@ -120,6 +121,7 @@ func (d *deployment) open(ctx context.Context, cfg *config.Route) (*side, error)
 	opened.problem = func() error { return nil }
 	opened.close = stored.Close
 	opened.shared = stored.Shared
+	opened.openFormat = stored.OpenFormat
 	return opened, nil
 }
 
@@ -130,6 +132,9 @@ func (d *deployment) asLeader(
 	if err != nil {
 		return err
 	}
-	err = s.lead(ctx, func(ctx context.Context, c coordination.Cluster) error { return do(ctx, s, c) })
+	err = s.openFormat(ctx)
+	if err == nil {
+		err = s.lead(ctx, func(ctx context.Context, c coordination.Cluster) error { return do(ctx, s, c) })
+	}
 	return errors.Join(err, s.close())
 }

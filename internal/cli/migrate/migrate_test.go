@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/cli/remove"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state"
@@ -55,7 +56,8 @@ func exampleWithOwners(t *testing.T) *routeState {
 	var owners ownership.Exported
 	require.NoError(t, json.Unmarshal([]byte(`{"owners/b/a/orders":[{"target":"orders","route":"default","promoted":true}]}`), &owners))
 	snapshot := &state.Snapshot{
-		Version:   state.Version,
+		Version:   format.Version,
+		Format:    format.Current,
 		Ownership: owners,
 		Store: &offsets.Contents{
 			Route:       offsets.Route{SourceCluster: "a", TargetCluster: "b", ProducerID: 7, Version: 1},

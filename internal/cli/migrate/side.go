@@ -33,6 +33,7 @@ type side struct {
 	shared      ownership.Store
 	problem     func() error // why the backend is unusable at the moment
 	close       func() error
+	openFormat  func(context.Context) error // see app.RouteBackend
 }
 
 // routeState is the state of a route, with the route record that identifies its clusters and its topic mapping.

@@ -24,8 +24,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // reachTimeout is how long a cluster has to respond before it counts as switched off.
@@ -277,8 +277,8 @@ func (d *deployment) newDirection(
 }
 
 // load reads the checkpoints and the tables of the direction.
-func (dir *direction) load(ctx context.Context, from offsets.Listable) error {
-	contents, err := offsets.ReadContents(ctx, from)
+func (dir *direction) load(ctx context.Context, from convert.Readable) error {
+	contents, err := convert.Contents(ctx, dir.id.Direction, from)
 	if err != nil {
 		return fmt.Errorf("read the state of route %s: %w", dir.id, err)
 	}

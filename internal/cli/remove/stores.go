@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
@@ -123,11 +124,14 @@ func (d *deployment) readDirectory(ctx context.Context) error {
 
 // readStore adds the deployment's directions in a key-value store to into.
 func (d *deployment) readStore(ctx context.Context, from kv.Store, into *store) error {
+	if err := convert.InStore(from).Check(ctx); err != nil {
+		return err
+	}
 	all, err := coordination.ReadStored(ctx, from)
 	if err != nil {
 		return err
 	}
-	catalog, err := coordination.ReadRoutes(ctx, coordination.NewCatalog(from))
+	catalog, err := coordination.ReadRoutes(ctx, convert.Catalog(coordination.NewCatalog(from)))
 	if err != nil {
 		return err
 	}
@@ -271,6 +275,9 @@ func (d *deployment) readZooKeeperRoute(
 	}
 	defer opened.Close()
 
+	if err = opened.CheckFormat(ctx); err != nil {
+		return nil, err
+	}
 	stored, live, err := opened.Inspect(ctx, spec.ID())
 	if err != nil {
 		return nil, err

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -228,7 +229,6 @@ func TestForeignRecordStopsTheStoreOnlyIfItMayHaveReplacedState(t *testing.T) {
 		"other key":     {record: kgo.KeyStringRecord("typo", "hello")},
 		"plain key":     {record: kgo.KeyStringRecord("n", "hello")},
 		"versioned key": {kgo.KeyStringRecord(slotKey, "hello"), true},
-		"newer release": {&kgo.Record{Key: []byte("new"), Value: []byte("{}"), Headers: []kgo.RecordHeader{{Key: "causeway-v2"}}}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -251,6 +251,20 @@ func TestForeignRecordStopsTheStoreOnlyIfItMayHaveReplacedState(t *testing.T) {
 				require.Equal(t, "1", value(t, l, "n"))
 			}
 		})
+	}
+}
+
+func TestRecordOfANewerReleaseStopsTheStoreWithoutDamage(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t, 1)
+	running := e.start(t)
+	record := &kgo.Record{Key: []byte("new"), Value: []byte("{}"), Headers: []kgo.RecordHeader{{Key: "causeway-v2"}}}
+	require.NoError(t, e.client(t).ProduceSync(t.Context(), record).FirstErr())
+
+	for _, l := range []*statelog.Log{running, open(t, e.cfg)} {
+		_, err := l.Get(t.Context(), "n")
+		require.True(t, format.IsNewer(err), "%v", err)
+		require.NotErrorIs(t, err, kv.ErrDamaged)
 	}
 }
 

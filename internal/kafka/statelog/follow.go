@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/kv"
@@ -278,9 +279,7 @@ func (r *reader) applyRecordLocked(k *batch.Record) {
 		// Compaction removes the earlier record with this key. If that may be a versioned key, or if a newer release has
 		// stored state here, continuing could undo a promotion, for example.
 		if !errors.Is(err, errForeign) || len(next.slot) == slotLength {
-			if err = fmt.Errorf("%w: %w", kv.ErrDamaged, err); !remember(r.unreadable, name, err) {
-				r.damage = cmp.Or(r.damage, err)
-			}
+			r.noteUnreadableLocked(name, err)
 			return
 		}
 		remember(r.foreign, name, err)
@@ -300,6 +299,18 @@ func (r *reader) applyRecordLocked(k *batch.Record) {
 		if strings.HasPrefix(next.key, w.prefix) {
 			w.changed[next.key] = true
 		}
+	}
+}
+
+// noteUnreadableLocked makes the store unusable until the record with a Kafka key is replaced.
+func (r *reader) noteUnreadableLocked(key string, cause error) {
+	class := kv.ErrDamaged
+	if format.IsNewer(cause) {
+		class = kv.ErrUnavailable
+	}
+	err := fmt.Errorf("%w: %w", class, cause)
+	if !remember(r.unreadable, key, err) {
+		r.damage = cmp.Or(r.damage, err)
 	}
 }
 

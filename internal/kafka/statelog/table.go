@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
@@ -67,7 +68,7 @@ func decode(k *batch.Record) (record, error) {
 	case !slices.ContainsFunc(k.Headers, func(h batch.Header) bool { return strings.HasPrefix(h.Key, formatPrefix) }):
 		return entry, errForeign
 	case len(k.Headers) != 1 || k.Headers[0].Key != formatHeader:
-		return entry, errors.New("it may have been written by a newer release of Causeway")
+		return entry, &format.NewerError{Found: "a later format (other headers than " + formatHeader + ")"}
 	}
 	var err error
 	entry.version, err = strconv.ParseInt(string(k.Headers[0].Value), 10, 64)

@@ -17,6 +17,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kv"
 )
 
@@ -33,15 +34,11 @@ const (
 // ErrLocked means that another process holds the lock on the directory.
 var ErrLocked = errors.New("another process is using this directory")
 
-// ErrVersion means that a newer release of Causeway has written the file.
-var ErrVersion = errors.New("unsupported format version")
-
 // The file has one bucket. Each value is preceded by a checksum and its revision.
 const (
-	formatVersion = 1
-	bucketName    = "state"
-	summaryKey    = "#summary" // the keys of a kv.Store cannot contain "#"
-	headerSize    = crc32.Size + 8
+	bucketName = "state"
+	summaryKey = "#summary" // the keys of a kv.Store cannot contain "#"
+	headerSize = crc32.Size + 8
 )
 
 // summary is the value of summaryKey, which every transaction writes.
@@ -81,7 +78,7 @@ func openFile(dir string) (*file, map[string]kv.Entry, error) {
 	}
 	_ = opened.close() // nothing was written
 	// All other errors are reports of invalid content, from bbolt or from this package.
-	if _, fromOS := errors.AsType[syscall.Errno](err); !fromOS && !errors.Is(err, ErrVersion) {
+	if _, fromOS := errors.AsType[syscall.Errno](err); !fromOS && !format.IsNewer(err) {
 		return nil, nil, fmt.Errorf("%w: %s: %w", kv.ErrDamaged, opened.path, err)
 	}
 	return nil, nil, fmt.Errorf("open %s: %w", opened.path, err)
@@ -193,8 +190,8 @@ func (f *file) readAll(bucket *bbolt.Bucket) (map[string]kv.Entry, error) {
 	if err := json.Unmarshal(last.Value, &expected); err != nil {
 		return nil, err
 	}
-	if expected.Version != formatVersion {
-		return nil, fmt.Errorf("%w %d (this Causeway release supports %d)", ErrVersion, expected.Version, formatVersion)
+	if err := format.CheckVersion(expected.Version); err != nil {
+		return nil, err
 	}
 	entries := map[string]kv.Entry{}
 	err = bucket.ForEach(func(key, _ []byte) (err error) {
@@ -225,7 +222,7 @@ func (f *file) commit(changes map[string]kv.Entry) error {
 					return err
 				}
 			}
-			text, err := json.Marshal(summary{Version: formatVersion, Keys: f.keys})
+			text, err := json.Marshal(summary{Version: format.Version, Keys: f.keys})
 			if err != nil {
 				return err
 			}

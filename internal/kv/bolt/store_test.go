@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/test/kit/kvtest"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
@@ -210,7 +211,8 @@ func TestUnsupportedVersionIsRejected(t *testing.T) {
 		return tx.Bucket([]byte(bucketName)).Put(name, encodeEntry(name, kv.Entry{Value: []byte(`{"v":2}`)}))
 	})
 	_, err := Open(dir)
-	require.ErrorIs(t, err, ErrVersion)
+	require.True(t, format.IsNewer(err), "%v", err)
+	require.NotErrorIs(t, err, kv.ErrDamaged)
 	require.ErrorContains(t, err, filepath.Join(dir, FileName))
 }
 

@@ -58,7 +58,7 @@ func (d *Directory) Write(ctx context.Context) error {
 	if err = exported.checkComplete(ctx); err != nil {
 		return fmt.Errorf("backup skipped and previous backup kept: %w", err)
 	}
-	if err = d.replaceFiles(saved); err != nil {
+	if err = d.replaceFiles(ctx, saved); err != nil {
 		return fmt.Errorf("write a backup: %w", err)
 	}
 	d.last = content
@@ -66,13 +66,13 @@ func (d *Directory) Write(ctx context.Context) error {
 }
 
 // replaceFiles replaces the files of the previous backup. It keeps copies of them if the new backup lacks something.
-func (d *Directory) replaceFiles(saved state.Snapshot) error {
+func (d *Directory) replaceFiles(ctx context.Context, saved state.Snapshot) error {
 	dir := d.cfg.Dir
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
 	own := filepath.Join(dir, d.fileName("causeway-backup")+".json")
-	replacement, err := CompareWithFile(own, []state.Snapshot{saved})
+	replacement, err := CompareWithFile(ctx, own, []state.Snapshot{saved})
 	if err != nil {
 		return err
 	}

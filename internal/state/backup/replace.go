@@ -2,15 +2,19 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"slices"
+	"time"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/state"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 )
 
 // This file decides whether a new backup may replace an earlier one. A route that has continued after the loss of its
@@ -28,7 +32,7 @@ type Replacement struct {
 
 // CompareWithFile compares the routes of a new backup with the backup in a file. Nothing would be lost if the file does
 // not exist, or is not a backup.
-func CompareWithFile(path string, now []state.Snapshot) (Replacement, error) {
+func CompareWithFile(ctx context.Context, path string, now []state.Snapshot) (Replacement, error) {
 	var replacement Replacement
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
@@ -40,11 +44,18 @@ func CompareWithFile(path string, now []state.Snapshot) (Replacement, error) {
 	}
 
 	for objects := json.NewDecoder(bytes.NewReader(text)); ; {
-		var earlier state.Snapshot
-		if objects.Decode(&earlier) != nil || earlier.Version == 0 {
+		var object json.RawMessage
+		if objects.Decode(&object) != nil {
 			return replacement, nil //nolint:nilerr // the rest of the file is not a backup
 		}
-		replacement.suffix = "." + earlier.Time.Format("20060102T150405.000Z")
+		earlier, err := convert.Backup(ctx, object)
+		if format.IsNewer(err) {
+			return Replacement{Lacks: "state of a newer release", suffix: suffixOf(info.ModTime())}, nil
+		}
+		if err != nil || earlier.Version == 0 {
+			return replacement, nil //nolint:nilerr // the rest of the file is not a backup
+		}
+		replacement.suffix = suffixOf(earlier.Time)
 		i := slices.IndexFunc(now, func(s state.Snapshot) bool { return s.ID() == earlier.ID() })
 		if i < 0 {
 			replacement.Lacks = "route " + earlier.ID().String()
@@ -53,6 +64,8 @@ func CompareWithFile(path string, now []state.Snapshot) (Replacement, error) {
 		}
 	}
 }
+
+func suffixOf(written time.Time) string { return "." + written.UTC().Format("20060102T150405.000Z") }
 
 // compare adds the differences between two backups of a route. A store never loses a checkpoint or a document, and a
 // route keeps its producer ID, unless the state is lost.

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
@@ -212,7 +213,7 @@ func (m *Manager) importTopics(ctx context.Context) error {
 	}
 	pending, err := m.pending(ctx)
 	for p, topics := range pending {
-		saved := state.Snapshot{Version: state.Version, Topics: slices.Collect(maps.Values(topics))}
+		saved := state.Snapshot{Version: format.Version, Topics: slices.Collect(maps.Values(topics))}
 		failure := m.change(ctx, p, func(term *controller.Term) error {
 			_, err := term.Backups.Restore(ctx, saved) // an event reports each topic that is skipped
 			return err

@@ -400,7 +400,10 @@ func (a *Admin) ResourcesInUse(ctx context.Context) (assigned, running map[strin
 	return assigned, running, nil
 }
 
-// Running returns the names of the live instances, and "the leading controller" if there is one.
+// RunningLeader stands for the leader in the result of Admin.Running.
+const RunningLeader = "the leading controller"
+
+// Running returns the names of the live instances, and RunningLeader if there is a leader.
 func (a *Admin) Running(ctx context.Context) ([]string, error) {
 	live, err := a.session.ChildrenIfExists(ctx, a.cluster.liveInstances())
 	if err != nil {
@@ -410,7 +413,7 @@ func (a *Admin) Running(ctx context.Context) ([]string, error) {
 	if errors.Is(err, ErrNotFound) {
 		return live, nil
 	}
-	return append(live, "the leading controller"), err
+	return append(live, RunningLeader), err
 }
 
 // CurrentStates returns the state that a live instance reports for each partition of a resource. It returns ErrNotFound

@@ -1,7 +1,6 @@
 package zkoffsets
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -106,22 +105,10 @@ func (s *Store) LoadDocuments(ctx context.Context, names ...string) (offsets.Doc
 // offsets.ErrConflict.
 func (s *Store) SwapDocument(ctx context.Context, name string, old, next []byte) error {
 	return s.retry(ctx, "save document "+name, func(ctx context.Context) error {
-		nodes, err := s.readDocuments(ctx, name)
-		if err != nil {
+		if err := s.sync(ctx); err != nil {
 			return err
 		}
-		n := nodes[0]
-		if !bytes.Equal(n.data, old) {
-			return offsets.ErrConflict
-		}
-		if err = s.makeParents(ctx, s.paths.documents()); err != nil {
-			return err
-		}
-		if err = s.session.Multi(ctx, replace(n.version, s.paths.documents()+"/"+name, next)); isConflict(err) {
-			s.parents.Clear() // a parent znode may have been deleted
-			return offsets.ErrConflict
-		}
-		return err
+		return s.swap(ctx, s.paths.document(name), old, next)
 	})
 }
 
@@ -134,7 +121,7 @@ func (s *Store) readDocuments(ctx context.Context, names ...string) ([]node, err
 	var reads errgroup.Group
 	for i, name := range names {
 		reads.Go(func() (err error) {
-			nodes[i], err = s.get(ctx, s.paths.documents()+"/"+name)
+			nodes[i], err = s.get(ctx, s.paths.document(name))
 			return err
 		})
 	}

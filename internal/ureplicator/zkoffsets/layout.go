@@ -1,13 +1,12 @@
 package zkoffsets
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -40,7 +39,7 @@ func corrupt(path string, value []byte, reason error) error {
 	return &NodeError{
 		Path:  path,
 		Value: string(value[:min(len(value), maxErrorValueBytes)]),
-		Err:   fmt.Errorf("%w: %w", offsets.ErrCorrupt, reason),
+		Err:   offsets.Unreadable(reason),
 	}
 }
 
@@ -53,6 +52,7 @@ func (l layout) causeway() string          { return l.group + "/causeway" } // t
 func (l layout) topic(t string) string     { return l.causeway() + "/" + t }
 func (l layout) events() string            { return l.group + "/causeway-events" }
 func (l layout) documents() string         { return l.group + "/causeway-documents" }
+func (l layout) document(n string) string  { return l.documents() + "/" + n }
 func (l layout) offsetPath(p route.Partition) string {
 	return l.offsetsOf(p.Topic) + "/" + strconv.Itoa(int(p.Partition))
 }
@@ -97,9 +97,7 @@ func parseTopic(path string, text []byte) (topicRecord, error) {
 	if _, err := offsets.CheckVersion(text); err != nil {
 		return record, corrupt(path, text, err)
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&record); err != nil {
+	if err := format.Decode(text, &record); err != nil {
 		return record, corrupt(path, text, err)
 	}
 	if record.Partitions == nil {
@@ -113,7 +111,7 @@ func parseTopic(path string, text []byte) (topicRecord, error) {
 func (r topicRecord) with(id route.TopicID, partitions []int32) topicRecord {
 	all := slices.Concat(r.Partitions, partitions)
 	slices.Sort(all)
-	return topicRecord{V: offsets.FormatVersion, SourceTopicID: id, Partitions: slices.Compact(all)}
+	return topicRecord{V: format.Version, SourceTopicID: id, Partitions: slices.Compact(all)}
 }
 
 func (r topicRecord) has(partition int32) bool {

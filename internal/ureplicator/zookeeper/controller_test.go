@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
@@ -398,7 +399,7 @@ func TestAddingATopicDoesNotDisturbManyRunningTopics(t *testing.T) {
 		s := term.State()
 		return s.Workers["w_1"].Usable() && s.Workers["w_2"].Usable() && s.Workers["w_3"].Usable()
 	})
-	all := state.Snapshot{Version: state.Version}
+	all := state.Snapshot{Version: format.Version}
 	for i := range topics {
 		all.Topics = append(all.Topics, state.Topic{Topic: "topic-" + partitionName(int32(i)), Partitions: partitions})
 	}

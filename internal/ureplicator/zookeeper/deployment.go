@@ -16,10 +16,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
 const (
@@ -45,6 +45,7 @@ type Deployment struct {
 	// Catalog holds the routes that were added at run time. It is nil with config.Compat.NoCatalog.
 	Catalog coordination.Catalog
 
+	stored  convert.Value // Catalog, without the conversion
 	main    helix.Cluster
 	tree    zkconn.Tree // of main
 	process Process
@@ -76,7 +77,8 @@ func NewDeployment(file *config.File, p Process, log hclog.Logger) (*Deployment,
 	}
 	if !file.Compat.NoCatalog {
 		catalog := NewCatalog(cfg, log.Named("routes"))
-		deployment.Catalog = catalog
+		deployment.stored = catalog
+		deployment.Catalog = convert.Catalog(catalog)
 		deployment.closers = append(deployment.closers, catalog.Close)
 	}
 	return deployment, nil
@@ -137,6 +139,7 @@ type Route struct {
 	Alone  *Coordinator
 	Shared ownership.Store
 
+	place convert.Place
 	trees Trees
 	log   hclog.Logger
 }
@@ -155,14 +158,17 @@ func (d *Deployment) Route(
 	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.ID().Name}, reg)
 	common := shared{
 		main:    d.main,
+		cfg:     helixConfig(&routeConfig.Coordination, trees),
 		catalog: d.Catalog,
-		open: func(ctx context.Context, group string) (offsets.Store, error) {
+		stored:  d.stored,
+		log:     log,
+		open: func(ctx context.Context, group string) (*zkoffsets.Store, error) {
 			// Without a recorded group, there is nothing to inherit.
 			return openOffsets(ctx, routeConfig, trees, cmp.Or(group, routeConfig.Group()), log)
 		},
 	}
 	if d.process.Controller {
-		if opened.Alone, err = d.newCoordinator(helixConfig(&routeConfig.Coordination, trees), reg, log); err != nil {
+		if opened.Alone, err = d.newCoordinator(common.cfg, reg, log); err != nil {
 			return nil, err
 		}
 		opened.Coordinator = d.Follow(opened.Alone)
@@ -172,7 +178,7 @@ func (d *Deployment) Route(
 		common.session = opened.Alone.withSession
 	} else {
 		cfg := helix.DefaultParticipantConfig()
-		cfg.Config = helixConfig(&routeConfig.Coordination, trees)
+		cfg.Config = common.cfg
 		cfg.Instance = d.process.ID
 		if err = cfg.Validate(); err != nil {
 			return nil, config.PrefixEach(err, "coordination: ")
@@ -183,12 +189,12 @@ func (d *Deployment) Route(
 	}
 
 	opened.Shared = common
-	if trees.Offsets.Address == "" {
-		return opened, nil
+	if trees.Offsets.Address != "" {
+		if opened.Store, err = openOffsets(ctx, routeConfig, trees, routeConfig.Group(), log); err != nil {
+			return nil, config.PrefixEach(err, "offsets.") // the coordinator and the member have not connected yet
+		}
 	}
-	if opened.Store, err = openOffsets(ctx, routeConfig, trees, routeConfig.Group(), log); err != nil {
-		return nil, config.PrefixEach(err, "offsets.") // the coordinator and the member have not connected yet
-	}
+	opened.place = common.place(name.ID().StorageKey(), common.cfg.Cluster, opened.Store)
 	return opened, nil
 }
 
@@ -251,7 +257,7 @@ func Secure(ctx context.Context, file *config.File, oldPassword string, secured 
 		defer catalog.Close()
 		readCtx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		stored, err := coordination.ReadRoutes(readCtx, catalog)
+		stored, err := coordination.ReadRoutes(readCtx, convert.Catalog(catalog))
 		specs = append(specs, stored.Routes...)
 		errs = append(errs, err)
 	}

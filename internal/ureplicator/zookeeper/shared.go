@@ -6,24 +6,31 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state/convert"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // shared implements ownership.Store. Each key is a znode in the property store of the deployment's main Helix cluster.
 type shared struct {
 	main    helix.Cluster
+	cfg     helix.Config         // of the route
 	catalog coordination.Catalog // may be nil
+	stored  convert.Value        // catalog, without the conversion
+	log     hclog.Logger
 	// session calls a function with a session of the route's controller or worker.
 	session func(context.Context, func(*helix.Session) error) error
 	// open opens the checkpoints in a group. Routes from the same source cluster use the same ensemble.
-	open func(ctx context.Context, group string) (offsets.Store, error)
+	open func(ctx context.Context, group string) (*zkoffsets.Store, error)
 }
 
 // Keys implements ownership.Store.
@@ -104,10 +111,12 @@ func (s shared) Inspect(ctx context.Context, name string) (a ownership.Activity,
 // Checkpoints implements ownership.Store. The route record names the group, also after the route was removed.
 func (s shared) Checkpoints(ctx context.Context, name string) (offsets.Store, error) {
 	var group string
+	recorded := false
 	err := s.session(ctx, func(session *helix.Session) error {
 		record, _, err := session.GetRecord(ctx, s.cluster(name).Property(propertyNode, routeNode), nil)
 		if err == nil {
 			group = record.Simple[fieldGroup]
+			recorded = true
 		} else if errors.Is(err, helix.ErrNotFound) {
 			return nil
 		}
@@ -116,5 +125,14 @@ func (s shared) Checkpoints(ctx context.Context, name string) (offsets.Store, er
 	if err != nil {
 		return nil, err
 	}
-	return s.open(ctx, group)
+	store, err := s.open(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	if recorded { // a route that was removed before an upgrade has never converted its state
+		if err = s.place(name, s.cluster(name), store).Open(ctx, s.log); err != nil {
+			return nil, errors.Join(err, store.Close())
+		}
+	}
+	return store, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -48,5 +49,5 @@ func testTableLimits(t *testing.T, open Open) {
 	require.NoError(t, s.SwapDocument(t.Context(), "newer-07", nil, []byte(`{"v":2}`)))
 	require.ErrorIs(t, s.SwapDocument(t.Context(), "newer-07", nil, []byte(`{}`)), offsets.ErrConflict)
 	_, err = offsets.Table[string]{Store: s, Name: "newer"}.Load(t.Context())
-	require.ErrorIs(t, err, offsets.ErrCorrupt, "an unreadable table must not look empty")
+	require.True(t, format.IsNewer(err), "an unreadable table must not look empty: %v", err)
 }
