@@ -1,96 +1,147 @@
 package upgrade_test
 
 import (
+	"encoding/json"
 	"fmt"
-	"slices"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/kit/harness"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/registrytest"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
-const partitions = 2 // number of partitions of every topic
+// backends lists the places of the state. With "backup", a state directory is lost, and only its backup is left.
+var backends = []string{"file", "kafka", "zookeeper", "backup"}
 
-// Each topic is named after its state in the archive.
-const (
-	live     = "live"
-	paused   = "paused"
-	promoted = "promoted"
-	other    = "other" // the topic of the second route, which is added through the API
-)
-
-// deployment is the processes of one backend.
+// deployment is the processes of one backend. Its names are the same in every run, and start with the backend.
 type deployment struct {
-	kafka     *kafkatest.Cluster
-	admin     *kadm.Client
-	prefix    string
-	api       harness.API
-	processes []*harness.Process
-	records   int // the number of the next record that produce writes
+	sites
+
+	t          *testing.T
+	backend    string
+	release    programs
+	api        harness.API
+	processes  []*harness.Process
+	onA, onB   *kafkatest.Site
+	registries map[string]*registrytest.Registry // by cluster
 }
 
-func (d *deployment) name(topic string) string { return d.prefix + topic }
+func newDeployment(t *testing.T, on sites, backend string, release programs) *deployment {
+	t.Helper()
+	address := harness.FreeAddress(t)
+	d := &deployment{
+		sites:      on,
+		t:          t,
+		backend:    backend,
+		release:    release,
+		api:        harness.NewAPI(t, address),
+		onA:        kafkatest.NewSite(t, on.a.Bootstrap()),
+		onB:        kafkatest.NewSite(t, on.b.Bootstrap()),
+		registries: map[string]*registrytest.Registry{},
+	}
+	route := fmt.Sprintf(`
+route:
+  source: {name: %[1]s-a, bootstrap: [%[2]s], schema_registry: {url: %[3]q}}
+  target: {name: %[1]s-b, bootstrap: [%[4]s], schema_registry: {url: %[5]q}}
+  topics: {include: ['%[1]s-[a-z]+'], rename: "{topic}.copy", discover_interval: 10s}
+  sync: {groups: {include: ['%[1]s-group']}, acls: {enabled: true}}
+`, backend, on.a.Bootstrap()[0], d.serveRegistry("a"), on.b.Bootstrap()[0], d.serveRegistry("b"))
 
-func (d *deployment) start() {
+	add := func(config, listen, program string, args ...string) {
+		p := harness.NewProcess(t, program, append([]string{release.path(program)}, args...)...)
+		p.Configure(route + config + fmt.Sprintf("\nserver: {listen: %q}\n", listen))
+		d.processes = append(d.processes, p)
+	}
+	switch backend {
+	case "file":
+		add("", address, "causeway", "run", "--state", d.file("state"))
+	case "backup":
+		add("", address, "causeway", "run", "--state", t.TempDir())
+	case "kafka":
+		add("", address, "causeway", "run")
+	default:
+		shared := fmt.Sprintf("coordination: {zookeeper: %q}\n", on.b.ZooKeeper().Addr())
+		add(shared+"controller: {id: c1}", address, "causeway-controller")
+		add(shared+"worker: {id: w1}", harness.FreeAddress(t), "causeway-worker")
+	}
+	return d
+}
+
+func (d *deployment) name(suffix string) string { return d.backend + "-" + suffix }
+
+// file returns the path of a file of the deployment in the archive.
+func (d *deployment) file(suffix string) string { return filepath.Join(d.dir, d.name(suffix)) }
+
+func (d *deployment) start(args ...string) {
 	for _, p := range d.processes {
-		p.Start()
+		p.Start(args...)
 	}
 }
 
-// awaitState waits until all partitions of a topic of the first route have the state.
-func (d *deployment) awaitState(t *testing.T, topic, state string) {
+func (d *deployment) stop() {
+	for _, p := range d.processes {
+		p.Stop()
+	}
+}
+
+// run runs a command with the deployment's own release, and returns its output.
+func (d *deployment) run(args ...string) string {
+	d.t.Helper()
+	return d.try(args...).OK(d.t)
+}
+
+func (d *deployment) try(args ...string) harness.Result {
+	d.t.Helper()
+	return command(d.t, d.release, d.api, args...)
+}
+
+// await repeats a command until it succeeds.
+func (d *deployment) await(args ...string) {
+	d.t.Helper()
+	testkit.Await(d.t, func() error { return d.try(args...).Err() })
+}
+
+func command(t *testing.T, release programs, api harness.API, args ...string) harness.Result {
 	t.Helper()
-	type partition struct{ State string }
-	want := slices.Repeat([]partition{{state}}, partitions)
-	testkit.Await(t, func() error {
-		var body struct{ Partitions []partition }
-		response := d.api.Get("/api/v1/topics/" + d.name(topic) + "?route=default")
-		if response.Decode(&body) != nil || !slices.Equal(want, body.Partitions) {
-			return fmt.Errorf("topic %s is not %s: %s", topic, state, response.Body)
+	line := append([]string{release.path("causeway")}, args...)
+	return harness.Command{Line: line, Env: []string{"CAUSEWAY_API=" + api.URL}}.Run(t)
+}
+
+// savedRegistry is the content of a schema registry in an archive.
+type savedRegistry struct {
+	Versions []registrytest.Version
+	Mode     string
+}
+
+// serveRegistry starts the registry of a cluster with the content that the archive has, and returns its URL.
+func (d *deployment) serveRegistry(cluster string) string {
+	d.t.Helper()
+	registry := registrytest.New(registrytest.Confluent)
+	d.registries[cluster] = registry
+	if text, err := os.ReadFile(d.file("registry-" + cluster + ".json")); err == nil {
+		var saved savedRegistry
+		require.NoError(d.t, json.Unmarshal(text, &saved))
+		for _, version := range saved.Versions {
+			require.NoError(d.t, registry.Import(version))
 		}
-		return nil
-	})
-}
-
-// produce appends records to each topic, half of them to each partition.
-func (d *deployment) produce(t *testing.T, records int, topics ...string) {
-	t.Helper()
-	for _, topic := range topics {
-		kafkatest.Load(t, d.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: d.name(topic), First: d.records, Records: records})
+		registry.SetMode("", saved.Mode)
 	}
-	d.records += records
+	server := httptest.NewServer(registry)
+	d.t.Cleanup(server.Close)
+	return server.URL
 }
 
-// endOffsets returns the log end offset of each partition, or 0 while the broker cannot list it.
-func (d *deployment) endOffsets(t *testing.T, name string) []int64 {
-	t.Helper()
-	listed, _ := d.admin.ListEndOffsets(t.Context(), name) // The topic may not exist yet.
-	ends := make([]int64, partitions)
-	for p := range ends {
-		if offset, ok := listed.Lookup(name, int32(p)); ok && offset.Err == nil {
-			ends[p] = offset.Offset
-		}
-	}
-	return ends
-}
-
-// copied returns the number of records in each partition of the target topic.
-func (d *deployment) copied(t *testing.T, topic string) []int64 {
-	t.Helper()
-	return d.endOffsets(t, d.name(topic)+".copy")
-}
-
-// awaitCopied waits until the target has at least as many records as the source. It does not detect duplicates;
-// kafkatest.Compare does.
-func (d *deployment) awaitCopied(t *testing.T, topics ...string) {
-	t.Helper()
-	for _, topic := range topics {
-		testkit.AwaitTrue(t, func() bool {
-			source, target := d.endOffsets(t, d.name(topic)), d.copied(t, topic)
-			return slices.Min(source) > 0 && target[0] >= source[0] && target[1] >= source[1]
-		}, "topic %s is not copied", topic)
+func (d *deployment) saveRegistries() {
+	d.t.Helper()
+	for cluster, registry := range d.registries {
+		text, err := json.Marshal(savedRegistry{Versions: registry.Versions(), Mode: registry.Mode("")})
+		require.NoError(d.t, err)
+		require.NoError(d.t, os.WriteFile(d.file("registry-"+cluster+".json"), text, 0o600))
 	}
 }
