@@ -34,7 +34,6 @@ func downloadsByTier() map[string][]download {
 		{kafkatest.Libs, kafkatest.Kafka4},
 	}
 	clients := []download{
-		{applibs.Libs, kafkatest.Kafka3},
 		{applibs.Libs, kafkatest.Kafka4},
 		{switchtest.PythonLibs, switchtest.Librdkafka},
 	}
@@ -42,6 +41,7 @@ func downloadsByTier() map[string][]download {
 		{kafkatest.Libs, kafkatest.Kafka0},
 		{kafkatest.Libs, kafkatest.Kafka1},
 		{kafkatest.Libs, kafkatest.Kafka2},
+		{applibs.Libs, kafkatest.Kafka3},
 		{kafkatest.MirrorMakerLibs, kafkatest.Kafka3},
 		{javahelix.Libs, javahelix.Helix06},
 		{javahelix.Libs, javahelix.Helix14},

@@ -83,7 +83,7 @@ func runTier(name string, patterns []string) error {
 		results: newResults(os.Stdout),
 	}
 	t, errPlan := r.plan(ctx, name, packages)
-	if len(t.together)+len(t.alone) == 0 {
+	if len(t.together)+len(t.beside)+len(t.alone) == 0 {
 		return cmp.Or(errPlan, fmt.Errorf("no package in %v has tests of the tier %s", patterns, name))
 	}
 	errRun := r.run(ctx, t)

@@ -10,7 +10,8 @@ import (
 
 // tier is the plan for one tier of the tests.
 type tier struct {
-	together []job // run at the same time
+	together []job // run at the same time, one for each core
+	beside   []job // run one by one beside those; they only compute, so they use the time in which the others wait
 	alone    []job // run afterwards, one by one
 	shared   bool  // the tests share the programs and the brokers
 }
@@ -18,7 +19,7 @@ type tier struct {
 // planDefault returns the jobs of `make test`.
 func planDefault(packages []testPackage) tier {
 	t := tier{shared: true}
-	t.together = shortJobs(packages)
+	t.beside = shortJobs(packages)
 
 	rank := func(p testPackage) int { return slices.Index(corePackages(), p.path) }
 	byRank := func(a, b testPackage) int { return cmp.Compare(rank(a), rank(b)) }
@@ -34,7 +35,7 @@ func planDefault(packages []testPackage) tier {
 // has the tests that the shortJobs skip, by package. No test, example or fuzz seed is in two jobs of the two tiers.
 func planIntegration(packages []testPackage, notShort map[string][]string) tier {
 	t := tier{shared: true}
-	t.together = selectedRaceJobs(packages)
+	t.beside = selectedRaceJobs(packages)
 
 	// The suites take longest, so they start before the packages that have only some integration tests.
 	for _, k := range []kind{integrationSuite, corePackage, unitPackage} {
@@ -58,10 +59,10 @@ func (t *tier) add(p testPackage, m marks, only []string) {
 		for _, names := range p.marked {
 			j.skip = append(j.skip, names...)
 		}
-		t.together = append(t.together, j)
+		t.addTogether(p, j)
 	case len(p.marked[m]) > 0:
 		j.run = p.marked[m]
-		t.together = append(t.together, j)
+		t.addTogether(p, j)
 	}
 
 	m.alone = true
@@ -70,6 +71,14 @@ func (t *tier) add(p testPackage, m marks, only []string) {
 		j.run = names
 		t.alone = append(t.alone, j)
 	}
+}
+
+func (t *tier) addTogether(p testPackage, j job) {
+	if p.kind == integrationSuite && strings.HasPrefix(p.path, "test/sim/") {
+		t.beside = append(t.beside, j)
+		return
+	}
+	t.together = append(t.together, j)
 }
 
 func sharedJob(m marks, path string) job {

@@ -45,14 +45,14 @@ func samplePackages(t *testing.T) (packages []testPackage) {
 
 // runsOf describes each job of a tier in which a test of the sample runs to its end.
 func runsOf(planned tier, name, path, test string) (runs []string) {
-	for i, j := range slices.Concat(planned.together, planned.alone) {
+	for i, j := range slices.Concat(planned.together, planned.beside, planned.alone) {
 		selected := (len(j.run) == 0 || slices.Contains(j.run, test)) && !slices.Contains(j.skip, test)
 		skipsItself := slices.Contains(j.flags, "-short") && test != "TestPlain"
 		if !slices.Contains(j.packages, path) || !selected || skipsItself {
 			continue
 		}
 		switch {
-		case i >= len(planned.together):
+		case i >= len(planned.together)+len(planned.beside):
 			runs = append(runs, name+" alone")
 		case slices.Contains(j.flags, "-race"):
 			runs = append(runs, name+" race")
@@ -97,7 +97,8 @@ func TestNoTestRunsTwiceAndOnlyNightlyTestsAreLeftOut(t *testing.T) {
 
 func TestGoMayCacheOnlyTheShortTests(t *testing.T) {
 	t.Parallel()
-	for _, j := range planDefault(samplePackages(t)).together {
+	planned := planDefault(samplePackages(t))
+	for _, j := range slices.Concat(planned.together, planned.beside) {
 		require.NotEqual(t, slices.Contains(j.args(), "-short"), slices.Contains(j.args(), "-count=1"), j.args())
 	}
 }

@@ -43,10 +43,14 @@ func (r *runner) run(ctx context.Context, t tier) (err error) {
 		}
 	}
 
-	// One more job than cores keeps the cores busy while the tests of a job wait for a timer.
-	errTogether := r.runJobs(ctx, t.together, runtime.GOMAXPROCS(0)+1)
+	var errBeside error
+	var beside sync.WaitGroup
+	beside.Go(func() { errBeside = r.runJobs(ctx, t.beside, 1) })
+	errTogether := r.runJobs(ctx, t.together, runtime.GOMAXPROCS(0))
+	beside.Wait()
+
 	errAlone := r.runJobs(ctx, t.alone, 1)
-	return errors.Join(errTogether, errAlone)
+	return errors.Join(errTogether, errBeside, errAlone)
 }
 
 // findNotShort returns the tests of the unit packages that short mode skips, by package. It runs the short tests to find

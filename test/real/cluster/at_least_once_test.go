@@ -11,7 +11,7 @@ import (
 // Without a producer ID, the broker would accept the old batches of a worker that was paused and has lost its
 // partitions. They would end up after newer records.
 func TestPausedWorkerDoesNotReorderWithAtLeastOnceDelivery(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	const partitions = 2
 	l := newLab(t)

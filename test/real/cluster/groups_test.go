@@ -11,7 +11,7 @@ import (
 // The worker's commit interval is so long that offsets are exact only if the leader asks for checkpoints. The second
 // leader must recognize the offset that the first leader committed, because it follows a rewind.
 func TestGroupSyncContinuesAfterLeaderChange(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	topic, group := kafkatest.Name(t, "orders"), kafkatest.Name(t, "billing")

@@ -14,7 +14,7 @@ import (
 // This test shortens settle_time and otherwise uses the default settings. The tests in package controller cover the
 // default settle_time and uneven loads.
 func TestRollingRestartEndsBalanced(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	const partitions, share = 12, 4
 	l := newLab(t)

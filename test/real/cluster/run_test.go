@@ -129,7 +129,7 @@ func TestRunSyncsGroupsAndTranslatesOffsetsWithoutTheSource(t *testing.T) {
 }
 
 func TestWorkerAndControllerProgramsCoordinateThroughKafka(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	d := newDeployment(t, 2)
 	d.kafka.Load(t, d.topic, 0, 100)

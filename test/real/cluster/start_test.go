@@ -65,7 +65,7 @@ func TestWorkerWaitsForMissingChroot(t *testing.T) {
 // TestMistypedOffsetsChrootMirrorsNothing is a regression test. A typo in offsets.zookeeper used to hide the
 // checkpoints, so all records were mirrored again.
 func TestMistypedOffsetsChrootMirrorsNothing(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.lead(t)

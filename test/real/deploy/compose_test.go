@@ -63,7 +63,7 @@ func TestComposeServicesReferToEachOther(t *testing.T) {
 
 // The test runs the command lines of the clients and of the mirrors, and then the commands in docs/guides/deploy.md.
 func TestComposeMirrorsItsTraffic(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	l, services := newLab(t, "composed"), compose(t)
 	local := strings.NewReplacer("orders", l.topic, "billing", l.topic, "source:9092", l.source.Bootstrap()[0])

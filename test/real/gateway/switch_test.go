@@ -31,9 +31,8 @@ var (
 	clientPattern = flag.String("clients", "", "regular expression for LIBRARY-KIND (default: a sample, or all with CAUSEWAY_LONG=1)")
 )
 
-// sampleClients has every library and every kind of client, but not every combination.
-const sampleClients = "(idempotent|java3-eager|java4-(transactional|cooperative|static|kip848|manual-lagging|streams|eager-sasl)|" +
-	"librdkafka-(transactional|manual|static|idempotent-sasl)|franz-(cooperative|manual)|sarama-eager|commits-lost)$"
+// sampleClients has common clients of three libraries. The test always adds two producers of franz-go.
+const sampleClients = "(java4-(idempotent|transactional|cooperative|kip848|manual-lagging)|librdkafka-static|sarama-eager)$"
 
 const (
 	actSwitch   = "switch"

@@ -138,6 +138,7 @@ func isTopicCopy(tag string) bool { return strings.HasPrefix(tag, topicCopyPrefi
 
 // TestSchemasTopicGuide runs no registry. It writes the kinds of records that a registry writes.
 func TestSchemasTopicGuide(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	s := newTwoSites(t, schemaGuide, "_schemas")
 	s.sjc1.CreateTopic(t, s.topic, 1, map[string]string{"cleanup.policy": "compact"})
