@@ -331,10 +331,10 @@ func rangeNotes(out *table, found *verify.Result) {
 	}
 	for i := range found.Gaps {
 		g := &found.Gaps[i]
-		offsets := fmt.Sprintf("offsets %d to %d", g.From, g.To-1)
+		span := fmt.Sprintf("offsets %d to %d", g.From, g.To-1)
 		notes := string(g.Kind)
 		if g.To == route.NoOffset {
-			offsets = fmt.Sprintf("offsets from %d", g.From)
+			span = fmt.Sprintf("offsets from %d", g.From)
 		}
 		if g.Inexact {
 			notes += ", inexact"
@@ -344,7 +344,7 @@ func rangeNotes(out *table, found *verify.Result) {
 			accepted = "not accepted"
 		}
 		out.row(fmt.Sprintf("  known gap: cluster %s, %s-%d, %s (%s, %s)",
-			g.Cluster, g.ClusterTopic, g.Partition, offsets, notes, accepted))
+			g.Cluster, g.ClusterTopic, g.Partition, span, notes, accepted))
 	}
 }
 

@@ -51,19 +51,20 @@ func encode(value any) []byte {
 	return text
 }
 
-// tables holds the documents of a direction during its conversion. It implements offsets.DocumentStore, and is safe for
-// concurrent use.
+// tables holds the documents of a direction during its conversion. It is safe for concurrent use.
 type tables struct {
 	mu        sync.Mutex
 	documents offsets.Documents
 }
 
+// LoadDocuments implements offsets.DocumentStore.
 func (t *tables) LoadDocuments(ctx context.Context, names ...string) (offsets.Documents, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.documents.LoadDocuments(ctx, names...)
 }
 
+// SwapDocument implements offsets.DocumentStore.
 func (t *tables) SwapDocument(ctx context.Context, name string, old, next []byte) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -63,11 +63,13 @@ type storedValue struct {
 	key   string
 }
 
+// Read implements Value.
 func (v storedValue) Read(ctx context.Context) ([]byte, error) {
 	entries, err := v.state.Get(ctx, v.key)
 	return entries[v.key].Value, err
 }
 
+// Update implements Value.
 func (v storedValue) Update(ctx context.Context, change func([]byte) ([]byte, error)) error {
 	return v.state.Update(ctx, []string{v.key}, func(_ string, old []byte) ([]byte, error) { return change(old) })
 }

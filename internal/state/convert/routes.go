@@ -53,6 +53,7 @@ func Catalog(stored coordination.Catalog) coordination.Catalog { return converte
 
 type convertedCatalog struct{ coordination.Catalog }
 
+// Read implements coordination.Catalog.
 func (c convertedCatalog) Read(ctx context.Context) ([]byte, error) {
 	text, err := c.Catalog.Read(ctx)
 	return Routes(text), err

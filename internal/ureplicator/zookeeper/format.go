@@ -43,6 +43,7 @@ func (s shared) running(ctx context.Context, cluster helix.Cluster) (names []str
 // number implements convert.Value with a znode in the property store of a Helix cluster.
 type number struct{ in shared }
 
+// Read implements convert.Value.
 func (n number) Read(ctx context.Context) (text []byte, err error) {
 	err = n.Update(ctx, func(old []byte) ([]byte, error) {
 		text = old
@@ -51,6 +52,7 @@ func (n number) Read(ctx context.Context) (text []byte, err error) {
 	return text, err
 }
 
+// Update implements convert.Value.
 func (n number) Update(ctx context.Context, change func([]byte) ([]byte, error)) error {
 	return n.in.Update(ctx, []string{convert.NumberKey}, func(_ string, old []byte) ([]byte, error) { return change(old) })
 }

@@ -21,6 +21,7 @@ var record = flag.String("record", "", "NAME=COMMIT: store the state that the pr
 
 // TestStoredStateIsResumed starts the current programs on the state that each released commit wrote.
 func TestStoredStateIsResumed(t *testing.T) {
+	t.Parallel()
 	if name, commit, found := strings.Cut(*record, "="); found {
 		recordArchive(t, build(t, commit), filepath.Join("testdata", name+".zip"))
 		return
@@ -35,14 +36,7 @@ func TestStoredStateIsResumed(t *testing.T) {
 			// The archive gets older every day. The brokers expire its producer IDs after a minute instead of a day, so that
 			// a later run behaves like the runs of today.
 			sites := startSites(t, extract(t, path), map[string]string{"producer.id.expiration.ms": "60000"})
-			scenarios := map[string]func(*testing.T){
-				"spill":   func(t *testing.T) { resumeSpill(t, sites) },
-				"gateway": func(t *testing.T) { resumeGateway(t, sites) },
-			}
-			for _, backend := range backends {
-				scenarios[backend] = func(t *testing.T) { resumeHistory(t, newDeployment(t, sites, backend, current)) }
-			}
-			together(t, scenarios)
+			together(t, sites, current, map[string]scenario{"spill": resumeSpill, "gateway": resumeGateway}, resumeHistory)
 		})
 	}
 }
@@ -50,11 +44,7 @@ func TestStoredStateIsResumed(t *testing.T) {
 func recordArchive(t *testing.T, release programs, path string) {
 	t.Helper()
 	sites := startSites(t, t.TempDir(), nil)
-	scenarios := map[string]func(*testing.T){"gateway": func(t *testing.T) { recordGateway(t, sites, release) }}
-	for _, backend := range backends {
-		scenarios[backend] = func(t *testing.T) { recordHistory(t, newDeployment(t, sites, backend, release)) }
-	}
-	together(t, scenarios)
+	together(t, sites, release, map[string]scenario{"gateway": recordGateway}, recordHistory)
 	require.False(t, t.Failed())
 	recordSpill(t, sites, release) // last, because it stops the target
 
@@ -77,14 +67,24 @@ func extract(t *testing.T, path string) (dir string) {
 	return dir
 }
 
-// together runs subtests at the same time, whatever the limit of -parallel is. They mostly wait for timers.
-func together(t *testing.T, tests map[string]func(*testing.T)) {
+type scenario func(t *testing.T, on sites, release programs)
+
+// together runs some scenarios, and one more with each backend. They run at the same time, whatever the limit of -parallel is,
+// because they mostly wait for timers.
+func together(t *testing.T, on sites, release programs, scenarios map[string]scenario, ofBackend func(*testing.T, *deployment)) {
 	t.Helper()
 	var running sync.WaitGroup
-	for name, test := range tests {
-		running.Go(func() { t.Run(name, test) })
+	defer running.Wait()
+	for name, run := range scenarios {
+		running.Go(func() {
+			t.Run(name, func(t *testing.T) { run(t, on, release) })
+		})
 	}
-	running.Wait()
+	for _, backend := range backends {
+		running.Go(func() {
+			t.Run(backend, func(t *testing.T) { ofBackend(t, newDeployment(t, on, backend, release)) })
+		})
+	}
 }
 
 // sites holds the two clusters, and the directory with the other files of an archive.

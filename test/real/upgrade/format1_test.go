@@ -17,6 +17,7 @@ const format1 = "b92e7c34"
 
 func TestNewProcessExitsWhileAProcessOfFormat1Runs(t *testing.T) {
 	testkit.LongOnly(t)
+	t.Parallel()
 	source := kafkatest.Shared(t, kafkatest.Kafka3)
 	target := kafkatest.Shared(t, kafkatest.Kafka4)
 	release := build(t, format1)
@@ -53,6 +54,7 @@ func TestNewProcessExitsWhileAProcessOfFormat1Runs(t *testing.T) {
 // TestConvertedStateReturnsToFormat1 runs the commands of the guide after a round trip and a promote.
 func TestConvertedStateReturnsToFormat1(t *testing.T) {
 	testkit.LongOnly(t)
+	t.Parallel()
 	harness.Needs(t, "jq")
 	source := kafkatest.Shared(t, kafkatest.Kafka3)
 	target := kafkatest.Shared(t, kafkatest.Kafka4)

@@ -50,11 +50,11 @@ func recordGateway(t *testing.T, on sites, release programs) {
 }
 
 // resumeGateway starts the gateway without the mirror, so that only its state directory knows the active cluster.
-func resumeGateway(t *testing.T, on sites) {
+func resumeGateway(t *testing.T, on sites, release programs) {
 	t.Helper()
 	address := harness.FreeAddress(t)
 	moveGateway(t, gatewayState(on), address)
-	gateway := startGateway(t, on, current, address, "http://"+harness.FreeAddress(t))
+	gateway := startGateway(t, on, release, address, "http://"+harness.FreeAddress(t))
 	write(kafkatest.NewSite(t, []string{address}), switched, upgraded)
 
 	awaitSteps(t, kafkatest.NewSite(t, on.b.Bootstrap()), switched, first, standby, upgraded)

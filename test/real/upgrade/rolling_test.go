@@ -20,6 +20,7 @@ const firstRolling = "16bf4454"
 // TestRollingUpgradeCopiesEachRecordOnce replaces one process at a time under load, and then rolls back in the same way.
 func TestRollingUpgradeCopiesEachRecordOnce(t *testing.T) {
 	testkit.Integration(t)
+	t.Parallel()
 	source := kafkatest.Shared(t, kafkatest.Kafka3)
 	target := kafkatest.Shared(t, kafkatest.Kafka4)
 	release := build(t, firstRolling)

@@ -68,10 +68,10 @@ func hasFileWith(t *testing.T, pattern, text string) bool {
 	})
 }
 
-func resumeSpill(t *testing.T, on sites) {
+func resumeSpill(t *testing.T, on sites, release programs) {
 	t.Helper()
 	write(kafkatest.NewSite(t, on.a.Bootstrap()), spilled, stopped)
-	p := startSpilling(t, on, current)
+	p := startSpilling(t, on, release)
 	awaitSteps(t, kafkatest.NewSite(t, on.b.Bootstrap()), spilled, first, spilled, stopped)
 	p.Stop()
 }
