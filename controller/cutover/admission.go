@@ -164,7 +164,7 @@ func (a admission) completeCopies(ctx context.Context) error {
 	return storeCopies(ctx, forward, copies)
 }
 
-// storeCopies tells a direction that the opposite one mirrors some of its source topics.
+// storeCopies records that the opposite direction mirrors some source topics of a direction.
 func storeCopies(ctx context.Context, in direction, copies map[string]topicstate.Transition) error {
 	if err := in.store(ctx, copies); err != nil {
 		return err

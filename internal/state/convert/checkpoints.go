@@ -4,12 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // convertCheckpoints returns the checkpoints in format 2. It keeps the fields that it changes in a table, by TOPIC/PARTITION.
@@ -70,16 +68,4 @@ func moveMarksToMode(checkpoint object) bool {
 	checkpoint.set("fingerprint", digest)
 	checkpoint.set("mode", mode)
 	return true
-}
-
-// hasCopiedInFormat2 reports whether a worker of format 2 has stored a mode. That is the only evidence with uReplicator's
-// options, whose controller stores no table.
-func hasCopiedInFormat2(stored offsets.Raw) bool {
-	if hasTable(stored, originalPrefix+"checkpoints") { // an interrupted conversion has stored the modes
-		return false
-	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(stored.Checkpoints)), func(text []byte) bool {
-		var checkpoint object
-		return json.Unmarshal(text, &checkpoint) == nil && checkpoint["mode"] != nil
-	})
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/format"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -37,7 +38,18 @@ const (
 // opposite direction, whose state may be on a lost cluster.
 func convertDirection(ctx context.Context, of route.Direction, old offsets.Raw, rule runningRule) (offsets.Raw, error) {
 	t := &tables{documents: offsets.Documents{}}
-	maps.Copy(t.documents, old.Documents)
+	damaged := offsets.Documents{} // they stay as they are, so that they stop only the feature that reads them
+	for name, text := range old.Documents {
+		switch {
+		case !isDamaged(text):
+			t.documents[name] = text
+		case tableOf(name) == cutoversTable:
+			return old, fmt.Errorf("document %s is not a table of format 1, so its promotions cannot be converted to format %d; "+
+				"restore a backup (see docs/guides/operations.md#restore-a-backup)", name, format.Current)
+		default:
+			damaged[name] = text
+		}
+	}
 
 	// The records of the topics depend on the plans that are running, so they come first.
 	if err := convertTopics(ctx, t, of, old); err != nil {
@@ -57,6 +69,7 @@ func convertDirection(ctx context.Context, of route.Direction, old offsets.Raw, 
 		return old, err
 	}
 
+	maps.Copy(t.documents, damaged)
 	for name, text := range old.Documents {
 		changed := !bytes.Equal(text, t.documents[name]) && !isOriginal(name)
 		if changed && t.documents[originalPrefix+name] == nil {
@@ -64,11 +77,6 @@ func convertDirection(ctx context.Context, of route.Direction, old offsets.Raw, 
 		}
 	}
 	return offsets.Raw{Checkpoints: checkpoints, Documents: t.documents}, nil
-}
-
-// hasLedInFormat2 reports whether a direction has had a leader of format 2, which stores the recovery point.
-func hasLedInFormat2(stored offsets.Raw) bool {
-	return hasTable(stored, "recovery-point")
 }
 
 // hasFormat1Tables reports whether a direction has a table that format 2 lacks. The conversion deletes those tables last.
@@ -114,7 +122,7 @@ func removeWriters(row object) bool {
 // removeReplacements deletes the times at which other records were found in a gap of the target.
 func removeReplacements(ctx context.Context, t *tables) error {
 	const name = "replaced_ms"
-	gaps, err := offsets.Table[[]object]{Store: t, Name: "gaps"}.Load(ctx)
+	gaps, err := loadAs[[]object](ctx, t, "gaps")
 	if err != nil {
 		return err
 	}

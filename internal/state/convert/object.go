@@ -71,8 +71,24 @@ func (t *tables) SwapDocument(ctx context.Context, name string, old, next []byte
 	return t.documents.SwapDocument(ctx, name, old, next)
 }
 
+// load returns the rows of a table. A row that is not an object is nil, so the conversion leaves it to its reader.
 func (t *tables) load(ctx context.Context, table string) (map[string]object, error) {
-	return offsets.Table[object]{Store: t, Name: table}.Load(ctx)
+	return loadAs[object](ctx, t, table)
+}
+
+func loadAs[V any](ctx context.Context, t *tables, table string) (map[string]V, error) {
+	texts, err := offsets.Table[json.RawMessage]{Store: t, Name: table}.Load(ctx)
+	rows := map[string]V{}
+	for key := range texts {
+		rows[key] = field[V](texts, key)
+	}
+	return rows, err
+}
+
+// isDamaged reports whether the text of a document is not a part of a table.
+func isDamaged(text []byte) bool {
+	var document object
+	return json.Unmarshal(text, &document) != nil || field[int](document, "v") < 1 || field[object](document, "rows") == nil
 }
 
 // put stores some rows. The other rows keep their text.

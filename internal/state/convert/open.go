@@ -29,7 +29,8 @@ var (
 // Open returns when the state has the current format and stores its number. It waits while the backend is unavailable. An
 // error means that the state must not be used, or that ctx has ended. Several processes may call it at the same time.
 func (p Place) Open(ctx context.Context, log hclog.Logger) error {
-	return p.retry(ctx, log, func() error { return p.convert(ctx, log) })
+	others := witness{}
+	return p.retry(ctx, log, func() error { return p.convert(ctx, log, others) })
 }
 
 // Await is like Check, but waits while the backend is unavailable.
@@ -54,7 +55,7 @@ func (p Place) retry(ctx context.Context, log hclog.Logger, try func() error) er
 		if inUse && inUseSince.IsZero() {
 			inUseSince = time.Now()
 		}
-		stillInUse := inUse && time.Since(inUseSince) > 2*p.SessionTimeout
+		stillInUse := inUse && time.Since(inUseSince) > max(2*p.SessionTimeout, witnessTime)
 		if stillInUse || format.IsNewer(err) || errors.Is(err, errUnreadable) || ctx.Err() != nil {
 			return err
 		}
@@ -70,17 +71,22 @@ func (p Place) retry(ctx context.Context, log hclog.Logger, try func() error) er
 }
 
 // convert makes one attempt. It stores the number last, so the next attempt finishes an interrupted one.
-func (p Place) convert(ctx context.Context, log hclog.Logger) error {
+func (p Place) convert(ctx context.Context, log hclog.Logger, others witness) error {
 	current, err := p.check(ctx)
 	if err != nil || current {
 		return err
 	}
-	writes, shared, err := p.plan(ctx)
+	directions, err := p.read(ctx)
+	if err != nil {
+		return err
+	}
+	format2Runs := others.seesFormat2(directions)
+	writes, err := p.plan(ctx, directions, format2Runs)
 	if err != nil {
 		return err
 	}
 
-	if len(writes) > 0 && !shared {
+	if len(writes) > 0 && !format2Runs {
 		if err = p.requireStopped(ctx); err != nil {
 			return err
 		}
@@ -101,24 +107,17 @@ func (p Place) convert(ctx context.Context, log hclog.Logger) error {
 	return nil
 }
 
-// plan returns the writes of the conversion, in order. shared is true if a release of format 2 has already run on this
-// state, without converting it. Its processes may keep running.
-func (p Place) plan(ctx context.Context) (writes []func(context.Context) error, shared bool, err error) {
-	directions, err := p.read(ctx)
-	if err != nil {
-		return nil, false, err
-	}
-	shared = slices.ContainsFunc(directions, func(d direction) bool {
-		return hasLedInFormat2(d.stored) || hasCopiedInFormat2(d.stored)
-	})
+// plan returns the writes of the conversion, in order.
+func (p Place) plan(ctx context.Context, directions []direction, format2Runs bool) ([]func(context.Context) error, error) {
+	var writes []func(context.Context) error
 	for _, d := range directions {
 		rule := keepRunning
-		if hasFormat1Tables(d.stored) && !shared {
+		if hasFormat1Tables(d.stored) && !format2Runs {
 			rule = endRunning
 		}
 		converted, err := convertDirection(ctx, route.ParseStorageKey(d.key).Direction, d.stored, rule)
 		if err != nil {
-			return nil, false, fmt.Errorf("%w: route %s: %w", errUnreadable, d.key, err)
+			return nil, fmt.Errorf("%w: route %s: %w", errUnreadable, d.key, err)
 		}
 		for _, changes := range stages(d.stored, converted) {
 			writes = append(writes, func(ctx context.Context) error { return d.store.SwapRaw(ctx, d.stored, changes) })
@@ -126,16 +125,16 @@ func (p Place) plan(ctx context.Context) (writes []func(context.Context) error, 
 	}
 
 	if p.Catalog == nil {
-		return writes, shared, nil
+		return writes, nil
 	}
 	catalog, err := p.Catalog.Read(ctx)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	if converted := Routes(catalog); !bytes.Equal(converted, catalog) {
 		writes = append(writes, func(ctx context.Context) error { return swap(ctx, p.Catalog, catalog, converted) })
 	}
-	return writes, shared, nil
+	return writes, nil
 }
 
 // requireStopped returns ErrInUse while a process runs. A process of format 1 would not notice the conversion, and would
@@ -152,7 +151,7 @@ func (p Place) requireStopped(ctx context.Context) error {
 		return nil
 	}
 	slices.Sort(running)
-	return fmt.Errorf("%w; stop all processes of the earlier release (%s), and start this one again "+
+	return fmt.Errorf("%w; stop all processes of the earlier release (%s), and try again "+
 		"(see docs/guides/operations.md#upgrade)", ErrInUse, human.FirstNames(running))
 }
 

@@ -159,6 +159,32 @@ func TestStateOfFormat1IsNotConvertedWhileItIsInUse(t *testing.T) {
 
 		s = inFormat1(t)
 		s.setRows(forward, "recovery-point", map[string]string{"route": `{}`})
-		require.NoError(t, open(s, time.Hour), "the running processes have format 2")
+		require.ErrorIs(t, open(s, time.Hour), convert.ErrInUse, "the deployment has returned to format 1")
+
+		time.AfterFunc(10*time.Second, func() { s.setRows(forward, "recovery-point", map[string]string{"route": `{"assignment":1}`}) })
+		require.NoError(t, open(s, time.Hour), "the leader has format 2")
 	})
+}
+
+func TestDamagedDocumentIsLeftToItsReader(t *testing.T) {
+	t.Parallel()
+	for _, table := range []string{"gaps", "keys", "schemas", "cutover-plans", "target-topics"} {
+		for _, damaged := range []string{`{"v":1,"ro`, `{"v":1,"rows":null}`, `{"v":1,"rows":{"key":7}}`} {
+			s := inFormat1(t)
+			key := "offsets/default/documents/" + table + "-00"
+			s.set(key, damaged)
+			s.open()
+			require.Equal(t, damaged, s.all()[key])
+			require.Contains(t, s.records(forward), "orders")
+		}
+	}
+}
+
+func TestUnreadablePromotionsAreRefused(t *testing.T) {
+	t.Parallel()
+	s := inFormat1(t)
+	s.set("offsets/default/documents/cutovers-00", "{")
+	want := s.all()
+	require.Regexp(t, "format 1.*format 2; restore a backup", openPlace(t.Context(), convert.InStore(s)))
+	require.Equal(t, want, s.all())
 }

@@ -30,7 +30,7 @@ type Place struct {
 	// SessionTimeout is how long Running still names a process that has been killed.
 	SessionTimeout time.Duration
 
-	inMemory bool // reading all stores costs no request
+	readsAreFree bool // the process has all stores in memory
 }
 
 // Value is one stored value. The methods are those of coordination.Catalog.
@@ -53,7 +53,7 @@ func InStore(state kv.Store) Place {
 			}
 			return stores, err
 		},
-		inMemory: true,
+		readsAreFree: true,
 	}
 }
 
@@ -90,12 +90,13 @@ func (p Place) check(ctx context.Context) (current bool, err error) {
 	}
 	number, err := strconv.Atoi(string(bytes.TrimSpace(text)))
 	if err != nil {
-		return false, fmt.Errorf("%w: the value of %s is %.20q, which is not a number", errUnreadable, NumberKey, text)
+		return false, fmt.Errorf("%w: the value of %s is %.20q, which is not the number of a format; restore a backup "+
+			"(see docs/guides/operations.md#restore-a-backup)", errUnreadable, NumberKey, text)
 	}
 	if err = format.Check(number); err != nil {
 		return false, err
 	}
-	if p.inMemory {
+	if p.readsAreFree {
 		_, err = p.read(ctx)
 	}
 	return number == format.Current, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -15,7 +16,7 @@ const (
 	reportsTable = "cutover-reports"
 )
 
-// runningPlans returns the IDs of the plans that are running.
+// runningPlans reports for the ID of each plan whether it is running.
 func runningPlans(ctx context.Context, t *tables) (map[string]bool, error) {
 	plans, err := t.load(ctx, plansTable)
 	running := map[string]bool{}
@@ -37,7 +38,7 @@ func convertPlans(ctx context.Context, t *tables, rule runningRule) error {
 		if err != nil {
 			return err
 		}
-		inData := convertPlanData(plan)
+		inData := convertFieldData(plan)
 		inBlockers := addConditions(plan, "blockers")
 		inWarnings := addConditions(plan, "warnings")
 		ended := rule == endRunning && end(plan)
@@ -48,44 +49,67 @@ func convertPlans(ctx context.Context, t *tables, rule runningRule) error {
 	return put(ctx, t, plansTable, changed)
 }
 
-// convertReport stores the converted details of a plan under a new name, so that the plan changes atomically. The old chunks
-// are deleted together with the plan.
+// convertReport converts the two blobs of a plan. It stores them under new names, so that the plan changes atomically. The
+// old chunks are deleted together with the plan.
 func convertReport(ctx context.Context, t *tables, id string, plan object) (changed bool, err error) {
-	reports := offsets.Blobs{Store: t, Name: reportsTable}
-	name := field[string](plan, "details")
-	var details object
-	err = reports.Load(ctx, offsets.Blob{Name: id + "/" + name, Chunks: field[int](plan, "chunks")}, &details)
-	if errors.Is(err, offsets.ErrCorrupt) { // the leader reports that for this plan alone
-		return false, nil
-	}
-	if err != nil || !convertPlanData(details) {
+	details := offsets.Blob{Name: id + "/" + field[string](plan, "details"), Chunks: field[int](plan, "chunks")}
+	newDetails, err := convertBlob(ctx, t, details, convertFieldData)
+	if err != nil {
 		return false, err
 	}
+	if newDetails != details {
+		plan.set("details", strings.TrimPrefix(newDetails.Name, id+"/"))
+		plan.set("chunks", newDetails.Chunks)
+	}
 
-	name += "2"
-	saved, err := reports.Save(ctx, id+"/"+name, details)
-	plan.set("details", name)
-	plan.set("chunks", saved.Chunks)
-	return true, err
+	appendix := field[offsets.Blob](plan, "appendix")
+	newAppendix, err := convertBlob(ctx, t, appendix, convertData)
+	if err != nil {
+		return false, err
+	}
+	if newAppendix != appendix {
+		plan.set("appendix", newAppendix)
+	}
+	return newDetails != details || newAppendix != appendix, nil
 }
 
-// convertPlanData converts the field "data" of a plan or of its details, and reports whether that has changed it.
-func convertPlanData(parent object) bool {
+// convertBlob returns the location of the converted value, which is old if change returns false.
+func convertBlob(ctx context.Context, t *tables, old offsets.Blob, change func(object) bool) (offsets.Blob, error) {
+	reports := offsets.Blobs{Store: t, Name: reportsTable}
+	var value object
+	err := reports.Load(ctx, old, &value)
+	if errors.Is(err, offsets.ErrCorrupt) { // the plan has no such blob, or the leader reports the damage
+		return old, nil
+	}
+	if err != nil || !change(value) {
+		return old, err
+	}
+	return reports.Save(ctx, old.Name+"2", value)
+}
+
+// convertFieldData calls convertData for the field "data" of a plan or of its details.
+func convertFieldData(parent object) bool {
 	data := field[object](parent, "data")
+	if !convertData(data) {
+		return false
+	}
+	parent.set("data", data)
+	return true
+}
+
+// convertData converts the data of a plan, and reports whether that has changed it.
+func convertData(data object) bool {
 	changed := data.remove("with_source", "accepted_gaps", "created")
 
 	// Format 1 lists the accepted reasons, and format 2 the risks that they belong to.
 	accepted := field[[]status.Risk](data, "accept")
-	if slices.ContainsFunc(accepted, func(word status.Risk) bool { return word.Validate() != nil }) {
-		known := slices.DeleteFunc(accepted, func(word status.Risk) bool { return word.Validate() != nil })
-		data.set("accept", status.RisksOf(field[[]status.Code](data, "accept")...).With(known...))
-		changed = true
+	isReason := func(word status.Risk) bool { return word.Validate() != nil }
+	if !slices.ContainsFunc(accepted, isReason) {
+		return changed
 	}
-
-	if changed {
-		parent.set("data", data)
-	}
-	return changed
+	risks := slices.DeleteFunc(accepted, isReason)
+	data.set("accept", status.RisksOf(field[[]status.Code](data, "accept")...).With(risks...))
+	return true
 }
 
 // addConditions gives each finding in a list of a plan the condition of its reason.

@@ -16,7 +16,7 @@ const (
 // convertSchemas converts the state of schema sync.
 //
 // In format 1, the whole standby registry is in IMPORT mode, and a cutover makes it writable. No cutover of format 2 does
-// that, so a row of the table registry-import tells the leader to do it now.
+// that, so the leader does it as soon as it finds a row in the table registry-import.
 func convertSchemas(ctx context.Context, t *tables, of route.Direction) error {
 	rows, err := t.load(ctx, schemasTable)
 	if err != nil {

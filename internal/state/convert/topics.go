@@ -2,6 +2,7 @@ package convert
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"strings"
 
@@ -49,7 +50,11 @@ func convertTopics(ctx context.Context, t *tables, of route.Direction, old offse
 	for key, row := range rows {
 		switch kind, topic, _ := strings.Cut(key, "/"); kind {
 		case "promoted":
-			setPromotion(recordOf(topic), field[object](row, kind), running)
+			promotion := field[object](row, kind)
+			if promotion == nil {
+				return fmt.Errorf("the row %s of the table %s has no promotion", key, cutoversTable)
+			}
+			setPromotion(recordOf(topic), promotion, running)
 		case "returned":
 			recordOf(topic)[kind] = row[kind]
 		case "rebuild":

@@ -124,8 +124,11 @@ func TestRunningPlanEndsAndItsFailbackStaysUnfinished(t *testing.T) {
 	reports := offsets.Blobs{Store: kvstore.New(s, forward), Name: "cutover-reports"}
 	_, err := reports.Save(t.Context(), "p3/D", json.RawMessage(`{"data":`+data+`}`))
 	require.NoError(t, err)
+	_, err = reports.Save(t.Context(), "p3/A", json.RawMessage(data))
+	require.NoError(t, err)
 	s.setRows(forward, "cutover-plans", map[string]string{
-		"p3": `{"state":"running","steps":[{"state":"done"},{"state":"running"}],"details":"D","chunks":1,"data":` + data + `}`,
+		"p3": `{"state":"running","steps":[{"state":"done"},{"state":"running"}],"details":"D","chunks":1,` +
+			`"appendix":{"name":"p3/A","chunks":1},"data":` + data + `}`,
 	})
 	s.open()
 
@@ -134,6 +137,7 @@ func TestRunningPlanEndsAndItsFailbackStaysUnfinished(t *testing.T) {
 		State, Details string
 		Steps          []struct{ State string }
 		Data           json.RawMessage
+		Appendix       offsets.Blob
 	}
 	require.NoError(t, json.Unmarshal([]byte(s.row(forward, "cutover-plans", "p3")), &plan))
 	require.Equal(t, "failed", plan.State)
@@ -142,6 +146,9 @@ func TestRunningPlanEndsAndItsFailbackStaysUnfinished(t *testing.T) {
 	var details json.RawMessage
 	require.NoError(t, reports.Load(t.Context(), offsets.Blob{Name: "p3/" + plan.Details, Chunks: 1}, &details))
 	require.JSONEq(t, `{"data":`+converted+`}`, string(details))
+	var appendix json.RawMessage
+	require.NoError(t, reports.Load(t.Context(), plan.Appendix, &appendix))
+	require.JSONEq(t, converted, string(appendix))
 
 	require.Greater(t, s.records(forward)["orders"].Generation, s.records(reverse)["orders"].Generation)
 }

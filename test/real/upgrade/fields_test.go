@@ -27,19 +27,21 @@ const module = "github.com/causeway-mirror/causeway/"
 
 // storedTypes lists the types of the stored values, by package. Add the type of each new key or table.
 var storedTypes = map[string][]string{
-	"connector/topics":      {"ownValues"},
-	"controller/cutover":    {"storedPlan"},
-	"controller/gaps":       {"progress"},
-	"controller/gateways":   {"Record"},
-	"controller/keys":       {"result"},
-	"controller/metasync":   {"span", "release"},
-	"controller/monitor":    {"storedPoint"},
-	"controller/schemasync": {"storedState", "wholeImport"},
-	"controller/topicstate": {"Record"},
-	"internal/clientswitch": {"Directive"},
-	"internal/coordination": {"Route", "StoredRoutes", "storedTopic", "storedCommand"},
-	"internal/state":        {"Snapshot"},
-	"offsets":               {"Gap", "Owner"},
+	"connector/topics":        {"ownValues"},
+	"controller/cutover":      {"storedPlan"},
+	"controller/cutover/plan": {"Progress"},
+	"controller/gaps":         {"progress"},
+	"controller/gateways":     {"Record", "Switch"},
+	"controller/keys":         {"result"},
+	"controller/metasync":     {"span", "release"},
+	"controller/monitor":      {"storedPoint"},
+	"controller/schemasync":   {"storedState", "wholeImport"},
+	"controller/topicstate":   {"Record"},
+	"internal/clientswitch":   {"Directive"},
+	"internal/coordination":   {"Route", "StoredRoutes", "storedTopic", "storedCommand", "storedWorker", "storedView"},
+	"internal/gateway":        {"stateRecord"},
+	"internal/state":          {"Snapshot"},
+	"offsets":                 {"Gap", "Owner"},
 }
 
 // TestStoredValuesKeepTheirFields fails if a change breaks the rule of docs/development/formats.md. An earlier release would

@@ -54,7 +54,9 @@ func recordHistory(t *testing.T, d *deployment) {
 		d.a.CreateTopic(t, d.name(topic), partitions, map[string]string{"retention.ms": "-1", "max.message.bytes": "2000000"})
 		write(d.onA, d.name(topic), first)
 	}
-	d.onA.Commit(d.name("group"), d.name(live), 0, 4)
+	for _, topic := range []string{live, promoted, returned} { // a plan stores its groups separately
+		d.onA.Commit(d.name("group"), d.name(topic), 0, 4)
+	}
 	d.registerSchema("a", d.name(live), "Value", "first")
 	for _, user := range []string{"stays", "leaves"} {
 		results, err := d.onA.Admin.CreateACLs(t.Context(), readACL(user, d.name(live)))
