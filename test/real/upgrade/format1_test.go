@@ -88,7 +88,7 @@ func TestConvertedStateReturnsToFormat1(t *testing.T) {
 	harness.Command{Line: []string{"sh", "-ec", guide.Scripts("format-1")[0]}, Dir: dir, Env: env}.Run(t).OK(t)
 
 	replace(mirror, release, "--state", t.TempDir(), "--await-restore")
-	await(release, "restore", filepath.Join(dir, "old.json"))
+	await(release, "restore", filepath.Join(dir, "format-1.json"))
 	await(release, "failback", "--yes")
 	awaitSteps(t, onA, topic, first, standby)
 	awaitSteps(t, onB, topic, first, standby)
