@@ -82,7 +82,7 @@ func TestConvertedStateReturnsToFormat1(t *testing.T) {
 
 	replace(mirror, current, "--state", state)
 	await(current, "status")
-	guide := harness.OpenDocument(t, filepath.Join("..", "..", "..", "docs", "guides", "operations.md"))
+	guide := harness.OpenDocument(t, "docs/guides/operations.md")
 	dir := t.TempDir()
 	env := []string{"CAUSEWAY_API=" + api.URL, "PATH=" + filepath.Dir(testkit.Program(t, "causeway")) + ":" + os.Getenv("PATH")}
 	harness.Command{Line: []string{"sh", "-ec", guide.Scripts("format-1")[0]}, Dir: dir, Env: env}.Run(t).OK(t)
