@@ -31,7 +31,7 @@ func planDefault(packages []testPackage) tier {
 	return t
 }
 
-// planIntegration returns the jobs for the tests that planDefault leaves out, except those of the nightly suites. notShort
+// planIntegration returns the jobs for the tests that planDefault excludes, except those of the nightly suites. notShort
 // has the tests that the shortJobs skip, by package. No test, example or fuzz seed is in two jobs of the two tiers.
 func planIntegration(packages []testPackage, notShort map[string][]string) tier {
 	t := tier{shared: true}
@@ -109,7 +109,7 @@ func selectedRaceJobs(packages []testPackage) []job {
 	return j.forPackages(packages, func(p testPackage) bool { return p.kind != nightlySuite && len(p.marked[selected]) > 0 })
 }
 
-// raceJobs returns the job that runs all short tests and all simulations with the race detector. It leaves out the system tests,
+// raceJobs returns the job that runs all short tests and all simulations with the race detector. It excludes the system tests,
 // whose concurrent code runs in other processes, and the journeys, which would take too long.
 func raceJobs(packages []testPackage) []job {
 	j := raceJob()
