@@ -184,7 +184,7 @@ func TestUnreadableZnodeErrorIncludesPathAndReason(t *testing.T) {
 			"checkpoint of another partition", checkpointPath, strings.Replace(right[checkpointPath], `"partition":0`, `"partition":1`, 1),
 			"t-1", offsets.ErrCorrupt,
 		},
-		{"newer version", checkpointPath, strings.Replace(right[checkpointPath], `"v":1`, `"v":9`, 1), "version 9", offsets.ErrCorrupt},
+		{"newer version", checkpointPath, strings.Replace(right[checkpointPath], `"v":1`, `"v":9`, 1), "a later format", offsets.ErrCorrupt},
 	}
 	for _, test := range tests {
 		if test.value == "remove" {
@@ -219,7 +219,7 @@ func TestUnreadableZnodeErrorIncludesPathAndReason(t *testing.T) {
 	o.set(topic, `{"v":2}`)
 	err := s.Begin(t.Context(), nil, storetest.Checkpoint("t", 7, 1))
 	require.ErrorContains(t, err, topic)
-	require.ErrorContains(t, err, "version 2")
+	require.ErrorContains(t, err, "a later format")
 	o.set(o.root+"/causeway", `{"v":`)
 	_, err = s.Route(t.Context())
 	require.ErrorContains(t, err, "node "+o.root+`/causeway contains "{\"v\":"`)

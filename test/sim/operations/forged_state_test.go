@@ -149,7 +149,7 @@ func TestForgedFailbackDoesNotWriteToTheSource(t *testing.T) {
 		"at the last step": {"", "payouts", "payouts", 3, "route.topics.include"},
 	}, func(t *testing.T, d *deployment, row row) {
 		const promotion = `{"generation":1,"active":"target","phase":"promoted","target":%q,` +
-			`"promotion":{"kind":"promote","plan":"x","recorded":true,"partitions":[{"p":0},{"p":1}]}}`
+			`"promotion":{"kind":"promote","plan":"x","recorded":true,"partitions":[{},{}]}}`
 		f := newForgery(d, "")
 		f.putPlan("failback", row.topic, row.target, []string{"prepare", "check", "offsets", "start"}[row.step:]...)
 		f.putRows("topics", map[string]string{row.topic: fmt.Sprintf(promotion, row.target)})
