@@ -33,11 +33,9 @@ func downloadsByTier() map[string][]download {
 		{kafkatest.Libs, kafkatest.Kafka3},
 		{kafkatest.Libs, kafkatest.Kafka4},
 	}
-	clients := []download{
-		{applibs.Libs, kafkatest.Kafka4},
-		{switchtest.PythonLibs, switchtest.Librdkafka},
-	}
+	clients := []download{{applibs.Libs, kafkatest.Kafka4}}
 	nightly := []download{
+		{switchtest.PythonLibs, switchtest.Librdkafka},
 		{kafkatest.Libs, kafkatest.Kafka0},
 		{kafkatest.Libs, kafkatest.Kafka1},
 		{kafkatest.Libs, kafkatest.Kafka2},

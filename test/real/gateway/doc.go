@@ -6,11 +6,12 @@
 //
 // TestRunningClientsMove moves the clients of package switchtest between a cluster with three brokers and a cluster with one,
 // and finally kills the source and fails over. A direct client compares the logs with what the applications have seen. The
-// test prints each client's longest pause and its errors. With CAUSEWAY_LONG=1, it runs all clients through 20 switches,
+// test prints each client's longest pause and its errors. It needs CAUSEWAY_LONG=1, and runs all clients through 20 switches,
 // once without faults, and once with killed processes and canceled switches. This command keeps the logs of
 // Causeway and of the clients even if the test passes:
 //
-//	go test ./test/real/gateway -v -run RunningClientsMove -timeout 2h -artifacts -outputdir /tmp -clients java4 -switches 4
+//	CAUSEWAY_LONG=1 go test ./test/real/gateway -v -run RunningClientsMove/planned -timeout 2h -artifacts -outputdir /tmp \
+//		-clients java4 -switches 4
 //
 // TestOutcomesHoldForEachLibrary runs only with CAUSEWAY_LONG=1. It moves the clients of eight libraries from Kafka 3.9 to
 // Kafka 4 and back, and then fails over. Each client has its own SCRAM user with minimal ACLs. The test fails if something

@@ -165,11 +165,8 @@ func (s *site) startSecureGateway(flags ...string) (bootstrap, caFile string) {
 func (s *site) newClient(library, kind, suffix string) *st.Client {
 	c := &st.Client{
 		Name: library + "-" + kind + suffix, Library: library, Kind: kind, Bootstrap: s.bootstrap,
-		Topics: []string{eventsTopic, paymentsTopic}, Partitions: partitions, Rate: 6, FetchWait: 500 * time.Millisecond,
-	}
-	if testkit.Long() { // all clients together would saturate a small machine
-		c.Rate = 2
-		c.FetchWait = 1500 * time.Millisecond
+		Topics: []string{eventsTopic, paymentsTopic}, Partitions: partitions,
+		Rate: 2, FetchWait: 1500 * time.Millisecond, // all clients together would saturate a small machine
 	}
 	switch kind {
 	case st.Idempotent, st.Streams:

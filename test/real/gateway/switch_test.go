@@ -27,12 +27,9 @@ import (
 )
 
 var (
-	switchCount   = flag.Int("switches", 0, "even number of planned switches (default: 2, or 20 with CAUSEWAY_LONG=1)")
-	clientPattern = flag.String("clients", "", "regular expression for LIBRARY-KIND (default: a sample, or all with CAUSEWAY_LONG=1)")
+	switchCount   = flag.Int("switches", 20, "even number of planned switches")
+	clientPattern = flag.String("clients", "", "regular expression for LIBRARY-KIND (default: all)")
 )
-
-// sampleClients has common clients of three libraries. The test always adds two producers of franz-go.
-const sampleClients = "(java4-(idempotent|transactional|cooperative|kip848|manual-lagging)|librdkafka-static|sarama-eager)$"
 
 const (
 	actSwitch   = "switch"
@@ -42,17 +39,11 @@ const (
 // TestRunningClientsMove moves all clients to the other cluster and back, kills the source, and fails over.
 func TestRunningClientsMove(t *testing.T) {
 	testkit.Alone(t) // four brokers and dozens of clients with default timeouts
-	switches := 2
-	pattern := sampleClients
-	variants := []string{"planned"}
-	if testkit.Long() {
-		switches = 20
-		pattern = "."
-		variants = append(variants, "faults")
-	}
-	switches, pattern = cmp.Or(*switchCount, switches), cmp.Or(*clientPattern, pattern)
+	testkit.LongOnly(t)
+	switches := *switchCount
+	pattern := cmp.Or(*clientPattern, ".")
 	require.Zero(t, switches%2, "the failover needs the clients on the source, because the target has the mirror's state")
-	for _, variant := range variants {
+	for _, variant := range []string{"planned", "faults"} {
 		t.Run(variant, func(t *testing.T) {
 			s := newSite(t)
 			s.begin("start")
