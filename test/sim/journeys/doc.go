@@ -6,6 +6,8 @@
 //
 //	go test ./test/sim/journeys -run Journeys/NAME -update
 //
+// A journey that takes more than ten seconds belongs in testdata/TestLongJourneys, which `make test` leaves to `.ci/run`.
+//
 // Each journey starts on the simulated clock, with the clusters kafka-a:9092 and kafka-b:9092, and their schema registries
 // http://registry-a:8081 and http://registry-b:8081. Other teams own the following topics. Each has a group, ACLs and a
 // schema (other_teams_test.go).

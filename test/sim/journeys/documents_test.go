@@ -114,7 +114,9 @@ func TestEveryExcerptIsChecked(t *testing.T) {
 		require.Empty(t, unchecked, "%s: write the fence as \"```console journey=NAME\", and do not indent the block", path)
 
 		for _, block := range excerptBlock.FindAllStringSubmatch(text, -1) {
-			require.FileExists(t, "testdata/TestJourneys/"+block[1]+".txt", path)
+			files, err := filepath.Glob("testdata/*Journeys/" + block[1] + ".txt")
+			require.NoError(t, err)
+			require.Len(t, files, 1, "%s names the journey %s", path, block[1])
 		}
 	}
 }

@@ -16,8 +16,17 @@ import (
 
 func TestMain(m *testing.M) { simulation.Main(m) }
 
-func TestJourneys(t *testing.T) {
-	files, err := filepath.Glob("testdata/TestJourneys/*.txt")
+func TestJourneys(t *testing.T) { runJourneys(t) }
+
+func TestLongJourneys(t *testing.T) {
+	testkit.Integration(t)
+	runJourneys(t)
+}
+
+// runJourneys runs the files in the directory that has the name of the test.
+func runJourneys(t *testing.T) {
+	t.Helper()
+	files, err := filepath.Glob("testdata/" + t.Name() + "/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	documents := documentPaths(t)
