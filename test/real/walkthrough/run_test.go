@@ -84,5 +84,5 @@ func TestRunGuide(t *testing.T) {
 	s.Run(verify...)
 	require.EqualValues(t, 500, target.RecordCount(t, topic))
 	require.Empty(t, s.Unused(), "commands that no test runs")
-	requireRunExceptSections(t, operations, "remove-")
+	requireRunExceptSections(t, operations, "remove-", "format-1") // test/real/upgrade runs the second
 }
