@@ -74,7 +74,8 @@ func (t *tier) add(p testPackage, m marks, only []string) {
 }
 
 func (t *tier) addTogether(p testPackage, j job) {
-	if p.kind == integrationSuite && strings.HasPrefix(p.path, "test/sim/") {
+	// The scripted cutovers and the race job keep one core busy for the whole tier, so the other simulations share the slots.
+	if p.path == "test/sim/cutover" {
 		t.beside = append(t.beside, j)
 		return
 	}
