@@ -66,8 +66,8 @@ type aclInput struct {
 	// not a mirror.
 	origins map[string][]string
 	readers Readers
-	// everOnSource has all current and recent ACLs of the source, although source may be only a selection.
-	everOnSource admin.BindingIndex
+	// onSource has all ACLs of the source, although source may be only a selection.
+	onSource admin.BindingIndex
 	// prefixes maps the prefix of a source ACL to the same prefix after the rename. The wildcard is the prefix "". A
 	// prefix is missing if the target cannot have a prefixed ACL for it.
 	prefixes    map[string]string
@@ -78,8 +78,6 @@ type aclInput struct {
 	// released has the target topics that a Release has handed to the applications, and that are not mirrored again.
 	released map[string]bool
 	reverse  bool // see Deps.Forward
-	// sourceHasACLs is true if the source lists ACLs, although source may be empty because it is only a selection.
-	sourceHasACLs bool
 	// clients is nil in a round. In a Release, it has the principals that use the topics. Only their client ACLs change.
 	clients principals
 	// wholePrefixes has the prefixed ACLs that a Release may create in place of literal ACLs.
@@ -468,7 +466,7 @@ func (p *aclPlanner) deletions() (changes []Change) {
 			continue
 		}
 		c := Change{Kind: ACLs, Action: Delete, Name: b.String(), Status: Pending, binding: b}
-		if len(p.source) == 0 && !p.sourceHasACLs && p.present[b] {
+		if b.Deny && !isDirectionTag(b) && len(p.source)+len(p.onSource) == 0 && p.present[b] {
 			c.block("the source lists no ACL at all, which may be a fault of its authorizer; if that is intended, " +
 				"delete the ACL on the target manually")
 		}

@@ -149,7 +149,10 @@ func TestACLPlan(t *testing.T) {
 			source: "allow u all topic orders", foreign: "allow u all topic a.+", owned: "allow u read topic a.orders",
 			want: "pending delete allow u read topic a.orders",
 		},
-		"an empty source deletes nothing": {owned: "allow u read topic a.orders", want: "blocked delete allow u read topic a.orders"},
+		"an empty source revokes access, but deletes no DENY": {
+			owned: "allow u read topic a.orders; deny v read topic a.orders",
+			want:  "pending delete allow u read topic a.orders; blocked delete deny v read topic a.orders",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -86,8 +85,8 @@ type aclRound struct {
 	now      *snapshot
 	in       *aclInput
 	source   *sourceACLs
-	history  history
-	prefixes map[string]string // see aclInput.prefixes; it covers the whole history
+	known    knownACLs
+	prefixes map[string]string // see aclInput.prefixes
 	changes  []Change
 	failed   principals // the principals for which a change has failed
 }
@@ -110,41 +109,39 @@ func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceA
 		}
 		return nil, source.err
 	}
-	if current.history, err = s.readHistory(ctx, now, source); err != nil {
+	if current.known, err = s.readKnown(ctx, now, source); err != nil {
 		return nil, err
 	}
 	target, err := s.deps.Target.Admin.Bindings(ctx)
-	if source == nil && len(current.history.spans) == 0 && len(target.All) == 0 && (err == nil || needsOperator(err)) {
+	if source == nil && len(current.known.source) == 0 && len(target.All) == 0 && (err == nil || needsOperator(err)) {
 		return nil, errNoACLs
 	} else if err != nil {
 		return nil, err
 	}
-	everOnSource := slices.Collect(maps.Keys(current.history.spans))
 	current.in = &aclInput{
-		target:        target.All,
-		sourceID:      now.sourceID,
-		targetID:      now.target.ClusterID,
-		owned:         owned,
-		literalOnly:   target.LiteralOnly,
-		topics:        now.topics,
-		origins:       now.origins(s.deps.TargetName),
-		readers:       *s.readers.Load(),
-		everOnSource:  admin.NewBindingIndex(everOnSource),
-		released:      map[string]bool{},
-		reverse:       s.deps.Forward != nil,
-		principal:     s.deps.Target.Config.Identity().Principal,
-		deadLetter:    s.cfg.DeadLetterTopic,
-		dropLoops:     s.cfg.DropLoops,
-		sourceHasACLs: current.history.hasACLs(),
+		target:      target.All,
+		sourceID:    now.sourceID,
+		targetID:    now.target.ClusterID,
+		owned:       owned,
+		literalOnly: target.LiteralOnly,
+		topics:      now.topics,
+		origins:     now.origins(s.deps.TargetName),
+		readers:     *s.readers.Load(),
+		onSource:    admin.NewBindingIndex(current.known.source),
+		released:    map[string]bool{},
+		reverse:     s.deps.Forward != nil,
+		principal:   s.deps.Target.Config.Identity().Principal,
+		deadLetter:  s.cfg.DeadLetterTopic,
+		dropLoops:   s.cfg.DropLoops,
 	}
-	for name := range current.history.releases {
+	for name := range current.known.releases {
 		current.in.released[name] = true
 	}
 	for name := range current.in.origins { // applications may have created the topic after a cutover
 		current.in.released[name] = current.in.released[name] || s.deps.MirroredBack != nil && s.deps.MirroredBack(name)
 	}
 	if !target.LiteralOnly {
-		current.prefixes, err = s.targetPrefixes(ctx, everOnSource)
+		current.prefixes, err = s.targetPrefixes(ctx, current.known.source)
 	}
 	return current, err
 }
@@ -157,7 +154,7 @@ func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) 
 	}
 	r.in.source = r.source.all
 	if r.in.reverse {
-		r.in.source = r.choose(func(string) time.Time { return r.history.now }).acls
+		r.in.source = r.choose().acls
 	} else {
 		r.in.prefixes = r.prefixes
 	}
@@ -301,7 +298,7 @@ func (r *aclRound) apply(ctx context.Context) error {
 	if !r.cfg.Configs.Enabled {
 		recordsErr = r.storeRecords(ctx, r.now, r.now.recordsWithSources())
 	}
-	historyErr := r.storeHistory(ctx)
+	sourceErr := r.storeSource(ctx)
 
 	notReleased := func(m *mirrored) bool { return !r.in.released[m.name] }
 	mirroredAgain := slices.DeleteFunc(slices.Clone(r.now.topics), notReleased)
@@ -309,7 +306,7 @@ func (r *aclRound) apply(ctx context.Context) error {
 
 	applyErr := r.applyChanges(ctx)
 	r.recordRecreated()
-	return cmp.Or(recordsErr, historyErr, releasesErr, applyErr)
+	return cmp.Or(recordsErr, sourceErr, releasesErr, applyErr)
 }
 
 // applyChanges changes the ACLs in an order in which no principal has more access than it has before or afterwards, and

@@ -185,7 +185,7 @@ func (s *clientScope) reaches(b admin.Binding) string {
 
 	// Two principals can share a name on the source too, for example if another route has copied the other ACL.
 	var reached []string
-	if other, found := s.others[resource{b.Resource, b.Name}]; found && !s.everOnSource.Covers(other) {
+	if other, found := s.others[resource{b.Resource, b.Name}]; found && !s.onSource.Covers(other) {
 		reached = append(reached, other.String())
 	}
 	if isPattern {

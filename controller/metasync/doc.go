@@ -11,7 +11,7 @@
 // the top of release_acls.go explains that step.
 //
 // The package guarantees the following:
-//   - A failed read changes nothing. ACLs are not deleted either if the source lists no ACL at all.
+//   - A failed read changes nothing. DENY ACLs are not deleted either if the source lists no ACL at all.
 //   - Configs change only on topics that this route created, unless topicconfig.Policy.ExistingTopics is set.
 //     The one exception is the timestamp limits that Reclaim lifts and Release restores.
 //   - A round never changes a topic that has another writer. A target topic deletes data earlier only if
@@ -25,7 +25,7 @@
 //     rejected one of several changes.
 //   - A config that the target does not apply is reported once and then left out, unless records depend on it (dropped.go).
 //   - A principal gets no access to a target topic that it lacks on the topic's source, and no write access before the
-//     topic is promoted. The one exception is access that was revoked just before a cutover, which Release reports.
+//     topic is promoted. Release grants only what the source granted when it was last read.
 //   - After Release, the source has no influence on the topic's configs and ACLs, or on the client ACLs of its clients.
 //   - Release creates a prefixed ACL only if it gives no new access to a topic that is not promoted, or that a
 //     route may discover.

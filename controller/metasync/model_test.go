@@ -341,12 +341,12 @@ func descriptions(changes []Change) (all []string) {
 func (w *world) checkFutureTopic(from int, names []string, released Released, before, after []admin.Binding) {
 	to, pay := 1-from, slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, "pay") })
 	mirrored := w.discovers[from] || slices.Contains(w.mirroredFrom(from), "pay.a") || slices.Contains(w.mirroredFrom(from), "pay.b")
-	restored, warned := status.Has(released.Warnings, status.AccessRestored), status.Has(released.Warnings, status.PrefixNotReleased)
+	warned := status.Has(released.Warnings, status.PrefixNotReleased)
 	for _, a := range futureAccesses() {
 		switch allowed := w.authorizes(to, after, a); {
 		case allowed && !w.authorizes(to, before, a) && !w.userDecides(to, false, a):
 			require.False(w.t, mirrored, "a topic that may still be mirrored allows %v", a)
-			require.True(w.t, restored || w.authorizes(from, w.seen[from], a), "silently granted: %v", a)
+			require.True(w.t, w.authorizes(from, w.seen[from], a), "silently granted: %v", a)
 		case !allowed && pay >= 0 && a.op == kmsg.ACLOperationCreate && w.authorizes(from, w.expected(from, names[pay]), a):
 			require.True(w.t, warned || w.has(to, after, true, a), "silently lost: %v", a)
 		}
@@ -361,12 +361,6 @@ func (w *world) checkFutureTopic(from int, names []string, released Released, be
 
 func (w *world) checkReleased(from int, name string, released Released, target []admin.Binding, othersMoved bool) {
 	to, expected := 1-from, w.expected(from, name)
-	restored := func(scope status.Scope, user string) bool {
-		return slices.ContainsFunc(released.Warnings, func(c status.Condition) bool {
-			return c.Code == status.AccessRestored && c.Scope == scope && strings.Contains(c.Message, user) &&
-				(scope != status.ScopeTopic || c.Subjects[0] == w.prefix[from]+name)
-		})
-	}
 	// A client ACL is not copied if a user of the target has given that name to another principal.
 	narrowed := func(a access) bool {
 		return a.kind != kmsg.ACLResourceTypeTopic && slices.ContainsFunc(w.seen[from], func(b admin.Binding) bool {
@@ -381,11 +375,11 @@ func (w *world) checkReleased(from int, name string, released Released, target [
 		scope := scopeOf(a.kind)
 		writes := scope == status.ScopeTopic && a.op == kmsg.ACLOperationWrite
 		switch allowed := w.authorizes(to, target, a); {
-		case restored(scope, "User:*"), scope != status.ScopeTopic && othersMoved && (allowed || len(released.Unapplied) > 0):
+		case scope != status.ScopeTopic && othersMoved && (allowed || len(released.Unapplied) > 0):
 			writable = writable || allowed && writes
 		case allowed:
 			writable = writable || writes
-			require.True(w.t, w.authorizes(from, w.seen[from], a) || w.userDecides(to, false, a) || restored(scope, a.user), "silently granted: %v", a)
+			require.True(w.t, w.authorizes(from, w.seen[from], a) || w.userDecides(to, false, a), "silently granted: %v", a)
 		default:
 			require.True(w.t, !w.authorizes(from, expected, a) || w.userDecides(to, true, a) || narrowed(a), "locked out: %v", a)
 		}
@@ -396,10 +390,10 @@ func (w *world) checkReleased(from int, name string, released Released, target [
 	require.False(w.t, writable && warned, "no_writer for topic %s", name)
 }
 
-// stopAndCutOver stops the producers of a topic with ACLs, as an operator does before a promote.
+// stopAndCutOver revokes the access of all producers of a topic just before its cutover.
 func (w *world) stopAndCutOver(from int, name string) {
 	w.round(from)
-	expected, producers := w.expected(from, name), accesses(kmsg.ACLResourceTypeTopic, []string{name}, kmsg.ACLOperationWrite)
+	producers := accesses(kmsg.ACLResourceTypeTopic, []string{name}, kmsg.ACLOperationWrite)
 	if w.rng.IntN(2) == 0 {
 		w.grant(from, acl("deny * write topic "+w.prefix[from]+name))
 		defer w.revoke(from, acl("deny * write topic "+w.prefix[from]+name))
@@ -415,7 +409,7 @@ func (w *world) stopAndCutOver(from int, name string) {
 	w.cutover(from, []string{name}, w.rng.IntN(2) == 0)
 	target := w.acls(1 - from)
 	for _, a := range producers {
-		require.True(w.t, !w.authorizes(from, expected, a) || w.authorizes(1-from, target, a) || w.userDecides(1-from, true, a), "stopped and locked out: %v", a)
+		require.True(w.t, !w.authorizes(1-from, target, a) || w.userDecides(1-from, false, a), "revoked access is back: %v", a)
 	}
 }
 
@@ -529,9 +523,6 @@ func TestGeneratedCutovers(t *testing.T) {
 					if b := pick(w, w.acls(side)...); b.Principal != "User:admin" && !isDirectionTag(b) {
 						w.revoke(side, b)
 					}
-				case n == 4:
-					w.step("a day passes")
-					w.now = w.now.Add(recent)
 				case n == 5 && len(w.mirroredFrom(side)) > 0:
 					w.stopAndCutOver(side, pick(w, w.mirroredFrom(side)...))
 				default:
@@ -564,7 +555,6 @@ func TestACLsThatWereRevokedOnTheOldSourceReturnOnlyWithTheClients(t *testing.T)
 	w.settle()
 	w.cutover(sideA, []string{"log"}, true)
 	w.revoke(sideA, granted...)
-	w.now = w.now.Add(10 * recent)
 	w.failback([]string{"log"})
 	w.settle()
 	require.Len(t, w.acls(sideA), 1, "only the administrator's ACL")
@@ -595,6 +585,7 @@ func TestPartialCutoverWithdrawsThePrefixedACLOfAnUndoneCutover(t *testing.T) {
 	f.requireTargetACLs("allow app write topic ord+")
 	f.deps.Topics = topics // no round follows the undo
 	f.deps.MayMirror = func(context.Context, *Request) func(string) bool { return func(string) bool { return true } }
-	f.promote(true)
+	_, err := f.Release(t.Context(), Request{Cutover: "2", Topics: topics(), WithSource: true})
+	require.NoError(t, err)
 	f.requireTargetACLs("allow app write topic orders")
 }

@@ -34,12 +34,12 @@ type prefixedACL struct {
 func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic) (all []prefixedACL) {
 	mayMirror := sync.OnceValue(func() func(string) bool { return c.deps.MayMirror(ctx, req) })
 	target := admin.NewBindingIndex(c.in.target)
-	denies := c.deniesThatCount()
+	denies := c.topicDenies()
 	mirror := c.deps.Source.Config.Identity().Principal
 	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(c.in.origins)), func(name string) bool {
 		return c.topicClients[name] != nil
 	})
-	for binding, span := range c.history.spans {
+	for _, binding := range c.known.source {
 		prefix, isPattern := binding.Prefix()
 		ofMirror := binding.Principal == c.in.principal || binding.Principal == mirror
 		if !isPattern || binding.Deny || binding.Resource != kmsg.ACLResourceTypeTopic || ofMirror {
@@ -50,7 +50,7 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 			candidate.Name = c.prefixes[prefix]
 			candidate.Prefixed = true
 		}
-		if candidate.earlier && !c.releasedEarlier(candidate.Binding, span) {
+		if candidate.earlier && !c.releasedEarlier(candidate.Binding) {
 			continue
 		}
 		foreign := slices.IndexFunc(topics, func(name string) bool {
@@ -78,28 +78,22 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 
 // releasedEarlier reports whether an earlier cutover has created a literal ACL in place of a prefixed ACL that the source
 // still has. In the reverse direction, that could be an ACL that the standby had of its own, which is not copied back.
-func (c *choice) releasedEarlier(b admin.Binding, source span) bool {
-	if c.in.reverse || !source.at(c.history.now) {
+func (c *choice) releasedEarlier(b admin.Binding) bool {
+	if c.in.reverse {
 		return false
 	}
-	for name, row := range c.history.releases {
-		if c.topicClients[name] == nil && b.Matches(name) && c.in.owned[literalOn(b, name)] && source.at(row.At) {
+	for name := range c.known.releases {
+		if c.topicClients[name] == nil && b.Matches(name) && c.in.owned[literalOn(b, name)] {
 			return true
 		}
 	}
 	return false
 }
 
-// deniesThatCount returns the source's DENY ACLs on topics, sorted. It omits those that only stop the clients of the
-// topics.
-func (c *choice) deniesThatCount() (denies []admin.Binding) {
-	names := c.now.sourceNames()
-	for b, span := range c.history.spans {
-		if !b.Deny || b.Resource != kmsg.ACLResourceTypeTopic {
-			continue
-		}
-		onOtherTopics := span.at(c.history.now) && !slices.ContainsFunc(names, b.Matches)
-		if c.originals[b] || onOtherTopics {
+// topicDenies returns the source's DENY ACLs on topics, sorted.
+func (c *choice) topicDenies() (denies []admin.Binding) {
+	for _, b := range c.known.source {
+		if b.Deny && b.Resource == kmsg.ACLResourceTypeTopic {
 			denies = append(denies, b)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 // Request is the argument of Release.
 type Request struct {
-	// Cutover is the ID of the plan. If a topic is released again with the same ID, the source's ACLs count as they were
-	// at the first call. A dry run needs no ID.
+	// Cutover is the ID of the plan. Once a call has made all of its ACL changes, a call with the same ID and topics
+	// changes no ACL. A dry run needs no ID.
 	Cutover string
 	// Topics are any of the plan's topics. Unless DryRun is set, Deps.Topics must no longer list them. If it lists them
 	// again, the next round withdraws the ACLs.
@@ -33,7 +33,7 @@ type Released struct {
 	Changes []Change
 	// Unapplied are the changes that an operator has to make. Each has a Reason.
 	Unapplied []Change
-	// Warnings have the codes no_writer, extra_access, access_restored, access_revoked and prefix_not_released. Their
+	// Warnings have the codes no_writer, extra_access and prefix_not_released. Their
 	// subjects are source topics, the names in client ACLs, or ACLs.
 	Warnings []status.Condition
 

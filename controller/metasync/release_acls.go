@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,15 +19,13 @@ import (
 //
 // While a topic is mirrored, ACL sync copies only its read access. A producer that reached the standby by mistake would
 // otherwise write between the mirrored records. At a cutover, the applications need the access that they had on the
-// source. Copying the source's current ACLs is not enough, for four reasons:
+// source. Copying the source's current ACLs is not enough, for three reasons:
 //
 //  1. In a failover, the source is unreachable. Each round therefore stores the source's ACLs, and a Release plans
-//     from that history (history.go).
-//  2. Operators often stop the producers before a cutover by revoking WRITE on the source. A copy of that state would
-//     lock the producers out of the target too (undoStop).
-//  3. A broker applies a prefixed ACL (KIP-290) to every topic with the prefix, including future topics. WRITE on the
+//     from those (source_acls.go).
+//  2. A broker applies a prefixed ACL (KIP-290) to every topic with the prefix, including future topics. WRITE on the
 //     prefix "orders" would also open orders-eu while that topic is still mirrored (prefixes.go).
-//  4. Kafka does not record who has created an ACL. After a failback, the standby's own ACLs would look like those of
+//  3. Kafka does not record who has created an ACL. After a failback, the standby's own ACLs would look like those of
 //     the applications, and would be copied to the old source (choice.own).
 //
 // A Release chooses the source ACLs that count (choice.go), plans with the same function as a round (planACLs), stores
@@ -45,14 +42,12 @@ type releaseRound struct {
 // planRelease plans the ACLs of a Release, and the Withheld ACLs of the sync plan. others are the topics that stay
 // mirrored.
 func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic) *releaseRound {
-	// A cutover repeats this step after an error or a change of leader. Applications may already use the target by then,
-	// and the operator may have removed their ACLs from the source. The time of the first attempt therefore stays.
 	rows := map[string]release{}
-	cutover := req.Cutover
+	first := release{Cutover: req.Cutover, At: r.clock().UTC()}
 	for _, m := range r.now.topics {
-		rows[m.name] = r.history.releases[m.name]
-		if cutover == "" || rows[m.name].Cutover != cutover {
-			rows[m.name] = release{Cutover: cutover, At: r.history.now}
+		rows[m.name] = r.known.releases[m.name]
+		if req.Cutover == "" || rows[m.name].Cutover != req.Cutover {
+			rows[m.name] = first
 		}
 	}
 
@@ -61,8 +56,7 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 		delete(r.in.released, t.Target)
 	}
 
-	r.in.clients = principals{} // makes aclInput.releasing true for choose
-	chosen := r.choose(func(target string) time.Time { return rows[target].At })
+	chosen := r.choose()
 	r.in.source = chosen.acls
 	r.in.clients = chosen.clients
 
@@ -88,16 +82,16 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 // apply stores the release, and then changes the ACLs.
 //
 // Applications start to write as soon as the broker has their ACLs, so the decision must be durable by then. Without
-// the history and release.At, a retry would plan from other source ACLs, and could delete an ACL that is in use.
+// the stored ACLs of the source, a retry that cannot reach the source would plan from older ones.
 // Without release.Own, a failback would copy the standby's own ACLs to a cluster that has never granted that access.
 //
 // That applies only while the store is unavailable, because the cutover then retries without a limit. Any other error,
 // such as a full table, may be permanent, and a failover must not end without writers. The ACLs are then changed, and
 // the error is still returned.
 func (r *releaseRound) apply(ctx context.Context) error {
-	historyErr := r.storeHistory(ctx)
-	if errors.Is(historyErr, offsets.ErrUnavailable) {
-		return historyErr
+	sourceErr := r.storeSource(ctx)
+	if errors.Is(sourceErr, offsets.ErrUnavailable) {
+		return sourceErr
 	}
 
 	promoted := slices.DeleteFunc(slices.Clone(r.now.topics), func(m *mirrored) bool { return !m.promoted() })
@@ -106,11 +100,43 @@ func (r *releaseRound) apply(ctx context.Context) error {
 		return releasesErr
 	}
 
-	applyErr := r.applyChanges(ctx)
-	return errors.Join(historyErr, releasesErr, applyErr)
+	applyErr := r.applyOnce(ctx)
+	return errors.Join(sourceErr, releasesErr, applyErr)
 }
 
-// warnings adds to the warnings about recent revocations those about the principals that have access afterwards.
+// applyOnce changes the ACLs, unless an earlier attempt of the cutover has made all of its changes.
+//
+// A cutover repeats a Release after an error or a change of leader. After an incomplete attempt, the source's current
+// ACLs count, so that a retry does not grant access that has been revoked. After a complete attempt, applications may
+// be using the target, and the operator may have removed their ACLs from the source.
+func (r *releaseRound) applyOnce(ctx context.Context) error {
+	table := appliedTable(r.deps.Store)
+	topics := slices.Collect(maps.Keys(r.rows))
+	applied, readErr := table.Get(ctx, topics)
+	if errors.Is(readErr, offsets.ErrUnavailable) {
+		return fmt.Errorf("read which releases are complete: %w", readErr)
+	}
+	isOpen := func(topic string) bool {
+		cutover := applied[topic].Cutover
+		return cutover == "" || cutover != r.rows[topic].Cutover
+	}
+	if !slices.ContainsFunc(topics, isOpen) {
+		return nil
+	}
+
+	if err := r.applyChanges(ctx); err != nil || len(r.failed) > 0 {
+		return err
+	}
+	err := table.Update(ctx, topics, func(topic string, _ release, _ bool) (release, bool) {
+		return release{Cutover: r.rows[topic].Cutover, At: r.rows[topic].At}, true
+	})
+	if err != nil {
+		return fmt.Errorf("store that the release is complete: %w", err)
+	}
+	return nil
+}
+
+// warnings returns the warnings about the principals that have access afterwards.
 func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 	done := Applied
 	if dryRun {
@@ -122,7 +148,7 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 	}
 	after := admin.NewBindingIndex(slices.DeleteFunc(r.targetAfter(done), original))
 	source := admin.NewBindingIndex(r.chosen.acls)
-	found := r.chosen.warnings
+	var found []status.Condition
 	compare := func(kind kmsg.ACLResourceType, sourceName, targetName string, op kmsg.ACLOperation) {
 		before := allowed(source.On(kind, sourceName), op, "")
 		extra := allowed(slices.DeleteFunc(after.On(kind, targetName), isAdmin), op, r.in.principal).without(before)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -11,9 +12,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -43,7 +44,7 @@ func TestReleaseGrantsTheWithheldACLsEvenWithoutTheSource(t *testing.T) {
 				released, err := f.Release(t.Context(), Request{Cutover: "1", Topics: promoted, WithSource: withSource})
 				require.NoError(t, err)
 				require.Empty(t, released.Unapplied)
-				require.Equal(t, []status.Code{status.AccessRevoked}, codes(released))
+				require.Empty(t, released.Warnings)
 			}
 			if withSource {
 				require.NoError(t, f.sync(), "a later round must not delete the ACLs")
@@ -78,10 +79,10 @@ func TestReleaseGrantsNothingBeforeItIsStored(t *testing.T) {
 		err   error
 		want  string
 	}{
-		"history":                {spanTable(nil).Name, offsets.ErrUnavailable, reader},
+		"source ACLs":            {spanTable(nil).Name, offsets.ErrUnavailable, reader},
 		"release":                {releaseTable(nil).Name, offsets.ErrUnavailable, reader},
 		"a retry cannot succeed": {releaseTable(nil).Name, offsets.ErrTableFull, both},
-		"damaged history":        {spanTable(nil).Name, offsets.ErrCorrupt, both},
+		"damaged table":          {spanTable(nil).Name, offsets.ErrCorrupt, both},
 		"rejected release":       {releaseTable(nil).Name, offsets.ErrRejected, both},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,7 +98,7 @@ func TestReleaseGrantsNothingBeforeItIsStored(t *testing.T) {
 			_, err := f.Release(t.Context(), request)
 			require.ErrorIs(t, err, row.err)
 			f.requireTargetACLs(row.want)
-			if errors.Is(row.err, offsets.ErrCorrupt) { // a damaged history does not recover by itself
+			if errors.Is(row.err, offsets.ErrCorrupt) { // a damaged table does not recover by itself
 				return
 			}
 
@@ -142,55 +143,105 @@ func (f *fixture) promote(withSource bool) Released {
 	return released
 }
 
-func TestStoppingTheClientsOnTheSourceDoesNotLockThemOutOfTheTarget(t *testing.T) {
+func TestCutoverDoesNotRestoreRevokedAccess(t *testing.T) {
 	t.Parallel()
 	const (
-		consumer = "allow app read topic orders; allow app read group billing"
-		producer = "allow app write transactionalid tx+; allow app idempotentwrite cluster kafka-cluster"
-		clients  = consumer + "; allow app write topic orders; allow bob write topic orders; " + producer
+		consumer = "allow app read topic orders; allow app read group billing; "
+		producer = "allow app write transactionalid tx+; allow app idempotentwrite cluster kafka-cluster; "
+		writer   = "allow app write topic orders; "
+		clients  = consumer + producer + writer
+		mirror   = "allow mirror alter cluster kafka-cluster; "
 	)
-	restored := []status.Code{status.AccessRestored}
+	noWriter := []status.Code{status.NoWriter}
 	for name, tc := range map[string]struct {
 		revoke, grant, want string
-		wait                time.Duration
 		warnings            []status.Code
 	}{
-		"nothing changes":             {want: clients},
-		"Write is revoked":            {revoke: "allow app write topic orders; allow bob write topic orders", want: clients, warnings: restored},
-		"everything is revoked":       {revoke: clients, want: clients, warnings: restored},
-		"a DENY for each client":      {grant: "deny app all topic ord+; deny bob write topic *; deny app read group *", want: clients, warnings: restored},
-		"a DENY for all transactions": {grant: "deny * write transactionalid *", want: clients, warnings: restored},
-		"a DENY for all":              {grant: "deny * write topic orders", want: clients, warnings: restored},
-		"an administrator writes": {
-			revoke: clients, grant: "allow ops all topic *", warnings: []status.Code{status.PrefixNotReleased, status.AccessRestored},
-			want: clients + "; allow ops all topic orders; allow ops read topic orders; allow ops describeconfigs topic orders",
+		"nothing changes":          {want: clients},
+		"the only writer":          {revoke: writer, want: consumer + producer, warnings: noWriter},
+		"the only reader":          {revoke: consumer, want: producer + writer},
+		"every ACL of the cluster": {revoke: clients, warnings: noWriter},
+		"a DENY for the only writer": {
+			grant: "deny app write topic *", want: clients + "deny app write topic orders", warnings: noWriter,
 		},
-		"another writer is left": {
-			revoke: "allow bob write topic orders", want: consumer + "; allow app write topic orders; " + producer, warnings: []status.Code{status.AccessRevoked},
-		},
-		"Write was revoked long ago": {
-			revoke: "allow app write topic orders; allow bob write topic orders", wait: recent, want: consumer + ";" + producer, warnings: []status.Code{status.NoWriter},
+		"a DENY for all writers": {grant: "deny * write topic orders", want: consumer + producer, warnings: noWriter},
+		"a DENY on groups":       {grant: "deny app read group *", want: clients + "deny app read group *"},
+		"a DENY for all transactions": {
+			grant: "deny * write transactionalid *", want: consumer + writer + "allow app idempotentwrite cluster kafka-cluster",
 		},
 	} {
 		for _, withSource := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, "/source=", withSource), func(t *testing.T) {
 				t.Parallel()
-				f, now := newFixture(t, Config{ACLs: true}, nil, nil), time.Now()
-				f.clock = func() time.Time { return now }
-				f.grant(f.deps.Source, clients+"; allow admin alter cluster kafka-cluster")
+				f := newFixture(t, Config{ACLs: true}, nil, nil)
+				f.grant(f.deps.Source, clients)
+				f.grant(f.deps.Target, mirror)
 				require.NoError(t, f.sync())
-				for _, b := range acls(tc.revoke) { // one at a time
-					require.Empty(t, f.deps.Source.Admin.DeleteBindings(t.Context(), []admin.Binding{b}))
+				f.revoke(tc.revoke)
+				f.grant(f.deps.Source, tc.grant)
+				if !withSource { // a promote needs no round
 					require.NoError(t, f.sync())
 				}
-				f.grant(f.deps.Source, tc.grant)
-				require.NoError(t, f.sync())
-				now = now.Add(tc.wait + time.Minute)
 				require.Equal(t, tc.warnings, codes(f.promote(withSource)))
-				f.requireTargetACLs(tc.want)
+				f.requireTargetACLs(mirror + tc.want)
 			})
 		}
 	}
+}
+
+func TestRetriedReleaseDoesNotGrantWhatWasRevokedMeanwhile(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.grant(f.deps.Source, "allow app write topic orders; allow leaked write topic orders")
+	request := Request{Cutover: "1", Topics: f.deps.Topics(), WithSource: true}
+	f.deps.Topics = func() []Topic { return nil }
+	failing := f.failCreations(kerr.RequestTimedOut.Code)
+	_, err := f.Release(t.Context(), request)
+	require.Error(t, err)
+
+	failing.Store(false)
+	f.revoke("allow leaked write topic orders")
+	_, err = f.Release(t.Context(), request)
+	require.NoError(t, err)
+	f.requireTargetACLs("allow app write topic orders")
+}
+
+func TestFailoverIgnoresTheDeletedACLsThatTheFirstVersionHasStored(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	now := time.Now()
+	rows := map[string]span{complete: {}}
+	rows[ownedKey(acl("allow app read topic orders"))] = span{Since: now}
+	rows[ownedKey(acl("allow leaked write topic orders"))] = span{Until: now}
+	require.NoError(t, spanTable(f.store).Update(t.Context(), slices.Collect(maps.Keys(rows)),
+		func(key string, _ span, _ bool) (span, bool) { return rows[key], true }))
+	f.promote(false)
+	f.requireTargetACLs("allow app read topic orders")
+}
+
+// rejectingRow is a store that cannot write one row.
+type rejectingRow struct {
+	Store
+
+	text string // a part of the row's key
+}
+
+func (s rejectingRow) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+	if strings.HasPrefix(name, spanTable(nil).Name) && strings.Contains(string(next), s.text) {
+		return offsets.ErrUnavailable
+	}
+	return s.Store.SwapDocument(ctx, name, old, next)
+}
+
+func TestInterruptedRoundStoresNoAllowWithoutItsDeny(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.grant(f.deps.Source, "allow * write topic orders; allow * write topic *; allow * write topic o+; deny eve write topic orders")
+	f.deps.Store = rejectingRow{f.store, "User:eve"}
+	require.ErrorIs(t, f.sync(), offsets.ErrUnavailable)
+
+	f.deps.Store = f.store
+	require.Empty(t, slices.DeleteFunc(f.promote(false).Changes, func(c Change) bool { return c.Action != Create }))
 }
 
 func TestOldSourceHasNoInfluenceOnTheGroupsOfMovedClients(t *testing.T) {
@@ -297,11 +348,10 @@ func TestPrefixedACLIsReleasedOnlyIfTheCutoverCoversThePrefix(t *testing.T) {
 		change      func(*fixture)
 		warnings    []status.Code
 	}{
-		"the whole prefix":           {want: prefixed},
-		"a DENY has stopped clients": {grant: "deny * all topic ord+", want: prefixed, warnings: []status.Code{status.AccessRestored}},
-		"a DENY for one name":        {grant: "deny app all topic ordinary", want: literal},
-		"a foreign topic":            {want: literal, change: func(f *fixture) { require.NoError(f.t, f.target.CreateTopic("ordinary", 1, nil)) }},
-		"a rename with a suffix":     {want: literal, change: func(f *fixture) { f.deps.TargetName = func(name string) string { return name + ".a" } }},
+		"the whole prefix":       {want: prefixed},
+		"a DENY for one name":    {grant: "deny app all topic ordinary", want: literal},
+		"a foreign topic":        {want: literal, change: func(f *fixture) { require.NoError(f.t, f.target.CreateTopic("ordinary", 1, nil)) }},
+		"a rename with a suffix": {want: literal, change: func(f *fixture) { f.deps.TargetName = func(name string) string { return name + ".a" } }},
 		"a route can discover topics": {want: literal, change: func(f *fixture) {
 			f.deps.MayMirror = func(context.Context, *Request) func(string) bool {
 				return func(prefix string) bool { return prefix == "ord" }

@@ -1832,19 +1832,6 @@
   remedy: >-
     Grant `Write` to the producers on {target}, and delete the DENY ACLs that override it there. Producers that are
     super users need no ACL.
-- code: access_restored
-  condition: side_effect
-  severity: warning
-  summary: the cutover grants access that was revoked on {source} in the last 24 hours
-  remedy: >-
-    If the access was revoked to stop the clients for the cutover, do nothing. Otherwise revoke it on {target} after the
-    cutover.
-- code: access_revoked
-  condition: acl_not_on_target
-  severity: warning
-  summary: the cutover does not grant access that was revoked on {source} in the last 24 hours
-  remedy: >-
-    If the access was revoked only to stop these clients for the cutover, grant it on {target}. Otherwise do nothing.
 - code: extra_access
   condition: side_effect
   severity: warning

@@ -85,8 +85,6 @@ const (
 	PromotionNotMarked   Code = "promotion_not_marked"
 	RecordsMissing       Code = "records_missing"
 	NoWriter             Code = "no_writer"
-	AccessRestored       Code = "access_restored"
-	AccessRevoked        Code = "access_revoked"
 	ExtraAccess          Code = "extra_access"
 )
 

@@ -329,8 +329,6 @@ func (w *world) checkAccessMove(t *topic, c *cutover) {
 			w.violate(4, "locked-out/"+access, t, "the %s has not granted the access on %s", c.kind, t.active.other.name)
 		case c.warnsOfAccess("extra_access", t, access): // the mirror deletes only the ACLs that it has created
 			t.ownACLs[access] = true
-		case c.warnsOfAccess("access_restored", t, access) && stopsClients(from, access):
-			delete(t.revoked, access)
 		case t.revoked[access] && to.access[access] && !from.access[access]:
 			w.violate(4, "revoked-access-returns/"+access, t, "%s allows the access after the %s", t.active.other.name, c.kind)
 		}
@@ -385,12 +383,6 @@ func (w *world) violateEach(property int, class string, at flaw, records []entry
 	for _, e := range records {
 		w.violateAt(property, class, at.of(e), "%v for %s in partition %d, among %v", e, at.subject, at.partition, records)
 	}
-}
-
-// stopsClients reports whether no principal is left with the operation of an access. The guides stop the clients in that way.
-func stopsClients(r *replica, access string) bool {
-	principal, operation, _ := strings.Cut(access, " ")
-	return principal == "group" || !slices.ContainsFunc(principals[:3], func(other string) bool { return r.access[other+" "+operation] })
 }
 
 // move moves the applications to the other cluster.
