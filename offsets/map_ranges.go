@@ -26,6 +26,22 @@ func (c Checkpoint) StartPosition() (start route.OffsetPair) {
 	return start
 }
 
+// CopiesFrom returns a target offset before which the partition may have records from before this copy began, such as those of
+// an earlier mirror or of an earlier source topic. ForeignRanges covers the later offsets.
+func (c Checkpoint) CopiesFrom() (from route.Offset) {
+	if c.beganOnEmptyTarget() {
+		return 0
+	}
+	_, encoded := c.CurrentMap().split()
+	for run := range decodeSeries(encoded) {
+		if run.records > 0 {
+			return from + route.Offset(run.target-run.records)
+		}
+		from += route.Offset(run.target * run.count)
+	}
+	return from
+}
+
 // CopiedBefore returns the source offsets whose copies certainly lie before a target offset. The range can include offsets
 // that were not copied, such as those of transaction markers. Where the map has no exact entries, it ends too early.
 func (c Checkpoint) CopiedBefore(target route.Offset) (copied route.Range) {

@@ -298,7 +298,7 @@ func (w *ConflictMonitor) read(ctx context.Context, targets []string, local Grou
 			have := topicconfig.Target{Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target]}
 			state.conflicts, state.syncing = view.conflicts(target, meta.Topics[target].ID, sources[target], have)
 			if slices.ContainsFunc(state.deletingUntilSync(), func(c topicconfig.Conflict) bool { return w.isNew(target, c) }) {
-				toRaise[target] = topicPair{sources[target], have}
+				toRaise[target] = topicPair{sources[target], have, meta.Topics[target].ID}
 			}
 		}
 		states[target] = state

@@ -102,7 +102,7 @@ func (m *Manager) prepareTarget(ctx context.Context, view syncView, pair *Pair, 
 	var raised provision.Result
 	switch {
 	case policy.Enabled && policy.MayChange(created, writer):
-		if raised, err = m.raiseBeforeStart(ctx, name, sources, target); err != nil {
+		if raised, err = m.raiseBeforeStart(ctx, name, topicPair{sources, target, pair.Target.ID}); err != nil {
 			return err
 		}
 	case !created && records[name].SuggestsOtherCreator(set):
@@ -121,10 +121,8 @@ func (m *Manager) prepareTarget(ctx context.Context, view syncView, pair *Pair, 
 
 // raiseBeforeStart returns errReadAgain if it has changed a config. Otherwise the result has the changes that the target
 // has not applied.
-func (m *Manager) raiseBeforeStart(
-	ctx context.Context, name string, sources sourceSet, target topicconfig.Target,
-) (provision.Result, error) {
-	raised := m.raise(ctx, map[string]topicPair{name: {sources, target}})[name]
+func (m *Manager) raiseBeforeStart(ctx context.Context, name string, pair topicPair) (provision.Result, error) {
+	raised := m.raise(ctx, map[string]topicPair{name: pair})[name]
 	switch {
 	case unlessRejected(raised.Err) != nil:
 		return raised.Result, fmt.Errorf("change the configs of target topic %s: %w", name, raised.Err)

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/provision"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -16,6 +17,7 @@ import (
 type topicPair struct {
 	sources sourceSet
 	target  topicconfig.Target
+	id      route.TopicID // of the target topic
 }
 
 // raiseResult is the result of raise for one target topic.
@@ -33,16 +35,11 @@ func (m *Manager) raise(ctx context.Context, pairs map[string]topicPair) map[str
 	for name, pair := range pairs {
 		changes[name] = pair.sources.policy.Raises(pair.sources.topics, pair.target)
 	}
-	writer := provision.Writer{
-		Admin: m.deps.TargetAdmin,
-		UnsafeAlone: func(name string, accepted map[string]string) []string {
-			pair := pairs[name]
-			return pair.sources.policy.UnsafeAlone(pair.sources.topics, pair.target, accepted)
-		},
-	}
+	writer := provision.Writer{Admin: m.deps.TargetAdmin}
 
 	results := make(map[string]raiseResult, len(pairs))
 	var reports []events.Event
+	var changed []string
 	for name, result := range writer.Alter(ctx, changes) {
 		if result.Err != nil {
 			m.deps.Log.Warn("failed to change the configs of a target topic", "topic", name, "error", result.Err)
@@ -56,10 +53,30 @@ func (m *Manager) raise(ctx context.Context, pairs map[string]topicPair) map[str
 		results[name] = raiseResult{Result: result, applied: applied}
 		if len(applied) > 0 {
 			reports = append(reports, raisedEvent(name, pairs[name], applied))
+			changed = append(changed, name)
 		}
 	}
 	m.storeEvents(ctx, reports)
+	m.storeSetValues(ctx, changed, func(name string, stored topicconfig.Holding) topicconfig.Holding {
+		pair := pairs[name]
+		desired := pair.sources.policy.Desired(pair.sources.topics, pair.target)
+		return stored.Of(pair.id).AfterWrite(pair.target.Configs, results[name].applied, desired)
+	})
 	return results
+}
+
+// storeSetValues stores which configs of target topics the mirror has set. A failure only makes config sync leave the next
+// change that deletes earlier to an operator.
+func (m *Manager) storeSetValues(
+	ctx context.Context, topics []string, change func(string, topicconfig.Holding) topicconfig.Holding,
+) {
+	err := topicconfig.Holdings(m.deps.Store).Update(ctx, topics,
+		func(name string, stored topicconfig.Holding, _ bool) (topicconfig.Holding, bool) {
+			return change(name, stored), true
+		})
+	if err != nil {
+		m.deps.Log.Warn("failed to store which topic configs the mirror has set", "error", err)
+	}
 }
 
 func raisedEvent(name string, pair topicPair, applied map[string]string) events.Event {

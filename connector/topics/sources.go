@@ -272,6 +272,11 @@ func (m *Manager) confirmCreation(ctx context.Context, results map[string]provis
 	if err != nil {
 		m.deps.Log.Warn("failed to store which topics the route has created; their configs may not be synced", "error", err)
 	}
+
+	m.storeSetValues(ctx, names, func(name string, _ topicconfig.Holding) topicconfig.Holding {
+		created := results[name]
+		return topicconfig.Holding{TopicID: created.ID}.AfterWrite(nil, created.Overrides, created.Overrides)
+	})
 }
 
 // syncView shows whether the route changes the configs of target topics. It reads the store and the lineage records at
@@ -326,5 +331,10 @@ func (m *Manager) withoutSynced(ctx context.Context, target string, sources []st
 		return keys
 	}
 	desired := set.policy.Desired(set.topics, topicconfig.Target{Partitions: now.Partitions})
-	return slices.DeleteFunc(keys, func(key string) bool { return topicconfig.SameValue(key, desired[key], now.Configs[key]) })
+	// While a change of the cleanup policy is held, config sync lifts the retention limits.
+	_, held := set.policy.Hold(now.Configs, desired)
+	return slices.DeleteFunc(keys, func(key string) bool {
+		lifted := held[key] != "" && topicconfig.IsUnlimited(key, now.Configs[key])
+		return lifted || topicconfig.SameValue(key, desired[key], now.Configs[key])
+	})
 }

@@ -255,9 +255,6 @@ func (r *sourceReplacer) seedIfEmpty(ctx context.Context, try *attempt) error {
 	if err := r.reverser.seedOpposite(ctx, try); err != nil || len(rebuilt.Topics) == 0 {
 		return err
 	}
-	if err := rebuilt.forgetSources(ctx, r.own); err != nil {
-		return err
-	}
 	// These gaps would apply again if the opposite direction lost its state.
 	return r.gaps.Change(ctx, rebuilt.Names(), func(name string, known []offsets.Gap) []offsets.Gap {
 		return rebuilt.Topics[name].Saved.WithoutDeleted(known)

@@ -287,10 +287,6 @@ func (r *copyReplacer) seedFullCopy(ctx context.Context, try *attempt) error {
 	if err := rebuilt.stopWorkers(ctx); err != nil { // an operator may have added a topic again
 		return err
 	}
-	opposite, _ := r.pair.opposite()
-	if err := rebuilt.forgetSources(ctx, opposite); err != nil {
-		return err
-	}
 
 	var seeds []offsets.Checkpoint
 	returned := map[string]*boundary.Returned{}

@@ -536,28 +536,6 @@ func (r *rebuilder) checkEmpty() {
 	}
 }
 
-// forgetSources makes config sync forget the old topic IDs. It would otherwise take the rebuild for a source topic that
-// was recreated by mistake, and hold back config changes to protect records that both clusters have. fromStandby is the
-// direction that copies from the standby after the next cutover, and may be nil.
-func (r *rebuilder) forgetSources(ctx context.Context, fromStandby direction) error {
-	forget := func(_ string, record topicconfig.Record, stored bool) (topicconfig.Record, bool) {
-		record.Sources = nil
-		return record, stored
-	}
-	emptied := slices.DeleteFunc(r.Names(), func(name string) bool { return !r.Standby.Empty(r.Topics[name].OnStandby) })
-	if len(emptied) == 0 {
-		return nil
-	}
-	err := r.copying.topicRecords().Update(ctx, r.StandbyNames(emptied), forget)
-	if err == nil && fromStandby != nil {
-		err = fromStandby.topicRecords().Update(ctx, r.ActiveNames(emptied), forget)
-	}
-	if err != nil {
-		return fmt.Errorf("store that the topics were rebuilt: %w", err)
-	}
-	return nil
-}
-
 // fullCopySeeds returns the checkpoints with which a topic of the active cluster is copied from its log start offsets.
 // They also replace the checkpoints of the known partitions that the topic no longer has.
 func fullCopySeeds(active *logscan.Snapshot, topic string, knownPartitions int) (seeds []offsets.Checkpoint) {

@@ -159,6 +159,10 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 			continue
 		}
 		target.Configs = topicconfig.With(target.Configs, f.failover.Configs[t.Target])
+		if rules := policy.For(t.Source); f.failover.Synced[t.Target] { // config sync reports the changes that it holds
+			_, held := rules.Hold(target.Configs, rules.Changes(sources[t.Target], target))
+			maps.Copy(target.Configs, held)
+		}
 
 		// The copy would reject every record with that value. The status reports its missing replicas instead.
 		wanted := set[t.Source]

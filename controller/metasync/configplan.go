@@ -10,7 +10,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
-	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
@@ -32,19 +31,31 @@ type topicConfigs struct {
 	sourceReplicas int // like replicas, for the source topic
 
 	declaredWriter string // the result of topicconfig.DeclaredWriter
-	otherRoute     string // describes another route that writes the topic according to the lineage records
-	writersErr     error  // why the lineage records could not be read
+
+	holding topicconfig.Holding
+	before  map[string]string // target.Configs before the round has changed the topic
+	applied map[string]string // what the round has changed
+	// held has the changes that let the topic delete records earlier. planConfigs sets it, also if deletes is true.
+	held    map[string]string
+	whyHeld string
+	deletes bool // the held changes are due, or an operator has confirmed them
+	// heldOnSource has the configs in which the source topic keeps more, because the forward direction has held a change.
+	heldOnSource []string
 }
 
-// otherWriter describes another writer of the topic. The result is empty if none is known.
-func (t *topicConfigs) otherWriter() string { return cmp.Or(t.declaredWriter, t.otherRoute) }
+// created reports whether the route has created the target topic.
+func (t *topicConfigs) created() bool { return t.record.Owns(t.targetID, t.overrides) }
 
 // planConfigs returns the config changes of one target topic, and the topic's next record.
 func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record) {
-	created := topic.record.Owns(topic.targetID, topic.overrides)
-	synced := cfg.Configs.MayChange(created, topic.otherWriter())
+	created := topic.created()
+	synced := cfg.Configs.MayChange(created, topic.declaredWriter)
 	if topic.sourceConfigs == nil {
-		return topic.planRemaining(cfg, synced, topic.record.Withheld, topic.target.Configs), topic.record
+		changes := topic.planRemaining(cfg, synced, topic.record.Withheld, topic.target.Configs)
+		if synced {
+			_, topic.held = cfg.Configs.Hold(topic.target.Configs, topic.holding.Held)
+		}
+		return append(changes, topic.heldChanges(cfg)...), topic.record
 	}
 
 	desired := topic.desired(cfg.Configs, created)
@@ -54,9 +65,13 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 			return cmp.Or(remaining[key], topic.record.Lifted[key]) != "" && cfg.Configs.Overrides[key] == ""
 		})
 	}
-	risky := topicconfig.Risky(topic.target.Configs, desired)
 
-	changes := make([]Change, 0, len(desired))
+	var changes []Change
+	if synced && topic.waiting == "" && !topic.deletes {
+		desired, topic.held = cfg.Configs.Hold(topic.target.Configs, desired)
+		changes = topic.heldChanges(cfg)
+	}
+
 	afterwards := maps.Clone(topic.target.Configs)
 	for _, key := range slices.Sorted(maps.Keys(desired)) {
 		change := topic.change(key, Pending, "")
@@ -71,8 +86,6 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 		case topic.waiting != "":
 			change.Status = Waiting
 			change.Reason = topic.waiting
-		case slices.Contains(risky, key):
-			topic.guardDeletion(cfg, &change)
 		}
 		changes = append(changes, change)
 		if synced {
@@ -83,10 +96,7 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 	withheld := topic.planRemaining(cfg, synced, remaining, afterwards)
 	changes = append(changes, withheld...)
 
-	// The records of another route outlive its lineage record, which expires a week after that route has stopped. The
-	// topic therefore stops counting as created by this route once it keeps more than this route's sources.
-	keepsMoreForOthers := topic.otherRoute != "" && len(risky) > 0
-	next := topic.nextRecord(created && !keepsMoreForOthers, topic.protectsOldRecords(cfg.Configs))
+	next := topic.nextRecord(created)
 	if values := valuesOf(pointers(withheld)); !topic.promoted() && !maps.Equal(values, next.Withheld) {
 		next.Withheld = values
 	}
@@ -96,40 +106,12 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 	return changes, next
 }
 
-// guardDeletion decides on a change that makes a target topic delete records earlier. The change stays pending only if
-// all records in the topic are known to come from the current source topics.
-func (t *topicConfigs) guardDeletion(cfg Config, change *Change) {
-	// The text of a network error changes with every attempt, and each new reason is an event.
-	const unknownWriters = "failed to read which other routes write the topic"
-	switch replaced := t.replacedSource(); {
-	case replaced != "":
-		change.block(fmt.Sprintf("source topic %s was recreated or is no longer mirrored, "+
-			"and the change could delete its old records from the target; %s", replaced, cfg.manualRemedy(change)))
-	case needsOperator(t.writersErr):
-		change.block(fmt.Sprintf("%s: %v; %s", unknownWriters, t.writersErr, cfg.manualRemedy(change)))
-	case t.writersErr != nil:
-		change.block(unknownWriters + ", because the target does not respond for the consumer groups " +
-			lineage.GroupPrefix + "*; the next round retries")
-	}
-}
-
-// manualRemedy returns the command for a change that config sync holds back.
-func (cfg Config) manualRemedy(c *Change) string {
-	command := topicconfig.AlterCommand(cfg.targetBootstrap, c.Topic, map[string]string{c.Name: c.Desired})
-	return "if the change is intended, run `" + command + "`"
-}
-
-// protectsOldRecords reports whether the configs of the source would delete records of an earlier source topic.
-func (t *topicConfigs) protectsOldRecords(policy topicconfig.Policy) bool {
-	return t.replacedSource() != "" &&
-		len(topicconfig.Destructive(t.target.Configs, policy.Changes(t.sourceConfigs, t.target))) > 0
-}
-
 // notSynced returns the reason for a change of a topic that config sync leaves alone.
 func (t *topicConfigs) notSynced(cfg Config, c *Change) string {
-	if writer := t.otherWriter(); writer != "" {
-		return fmt.Sprintf("the target topic has another writer (%s), whose records the change would affect too; %s",
-			writer, cfg.manualRemedy(c))
+	if t.declaredWriter != "" {
+		command := topicconfig.AlterCommand(cfg.targetBootstrap, c.Topic, map[string]string{c.Name: c.Desired})
+		return fmt.Sprintf("the target topic has another writer (%s), whose records the change would affect too; "+
+			"if the change is intended, run `%s`", t.declaredWriter, command)
 	}
 	return "the mirror did not create the target topic; set route.sync.configs.existing_topics to change it"
 }
@@ -209,7 +191,7 @@ func (t *topicConfigs) lifted() map[string]string {
 // replace their timestamps, and the topic's next record. A topic that the mirror has not created gets its limits back when
 // it is promoted.
 func planStandby(cfg Config, topic *topicConfigs) (changes []Change, next topicconfig.Record) {
-	created := topic.record.Owns(topic.targetID, topic.overrides)
+	created := topic.created()
 	lifted := topic.lifted()
 	// With LogAppendTime, the whole history of a rebuilt topic would get the time of the rebuild.
 	rebuilt := topic.sources[0].Rebuilt
@@ -248,28 +230,8 @@ func keepsSizeLimit(cfg Config, c *Change) bool {
 	return c.Name == topicconfig.MaxMessageBytes && desired < current && mayBeNeeded
 }
 
-// replacedSource names a source topic whose records the target holds, but whose configs no longer describe those
-// records. For example, a topic is deleted by mistake, and a producer creates it again with the default retention. The
-// target then has the only copy of the old records. The result is empty if there is no such topic.
-func (t *topicConfigs) replacedSource() string {
-	for _, known := range []map[string]route.TopicID{t.record.Sources, t.copied} {
-		for _, name := range slices.Sorted(maps.Keys(known)) {
-			if id, mirrored := t.sourceIDs[name]; !mirrored || id.Differs(known[name]) || known[name] == deletedTopicID() {
-				return name
-			}
-		}
-	}
-	return ""
-}
-
-// deletedTopicID is a sentinel ID that marks a source topic as deleted. Brokers before Kafka 2.8 report no topic IDs, so
-// only this mark shows that a later topic with the same name is a new topic. No real topic has this ID, because Kafka
-// reserves it for its metadata log.
-func deletedTopicID() route.TopicID { return route.TopicID{15: 1} }
-
-// nextRecord settles who created the topic. It accepts the current source topics unless their configs are still
-// destructive for the records of an earlier source topic.
-func (t *topicConfigs) nextRecord(created, destructive bool) topicconfig.Record {
+// nextRecord settles who created the topic, and which source topics it follows.
+func (t *topicConfigs) nextRecord(created bool) topicconfig.Record {
 	next := t.record
 	switch {
 	case !created:
@@ -279,21 +241,10 @@ func (t *topicConfigs) nextRecord(created, destructive bool) topicconfig.Record 
 		next.Creating = nil
 		next.Created = t.targetID
 	}
-	if !destructive {
+	if len(t.held) == 0 || len(next.Sources) == 0 {
 		next.Sources = t.sourceIDs
-	} else if len(next.Sources) == 0 {
-		next.Sources = t.copied
 	}
 	return next
-}
-
-// sourceMissing returns the record of a target topic after one of its source topics was found to be missing.
-func sourceMissing(r topicconfig.Record, source string) topicconfig.Record {
-	if id, known := r.Sources[source]; known && id == (route.TopicID{}) {
-		r.Sources = maps.Clone(r.Sources)
-		r.Sources[source] = deletedTopicID()
-	}
-	return r
 }
 
 // needsOperator reports whether a request fails until an operator changes something.

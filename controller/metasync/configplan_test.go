@@ -28,7 +28,7 @@ func pairs(text string) map[string]string {
 func createdTopic(source, target string) *topicConfigs {
 	ids := map[string]route.TopicID{"orders": {1}}
 	return &topicConfigs{
-		mirrored:      &mirrored{name: "copy", sources: []Topic{{Source: "orders"}}, copied: ids},
+		mirrored:      &mirrored{name: "copy", sources: []Topic{{Source: "orders"}}},
 		sourceConfigs: []topicconfig.Source{{Partitions: 1, Configs: configs(source), Set: pairs(source)}}, sourceIDs: ids, replicas: 2,
 		target: topicconfig.Target{Partitions: 1, Configs: configs(target)}, targetID: route.TopicID{2},
 		record: topicconfig.Record{Created: route.TopicID{2}, Sources: ids},
@@ -46,7 +46,6 @@ func TestConfigPlan(t *testing.T) {
 	t.Parallel()
 	const kafka4Bounds = "message.timestamp.before.max.ms=" + topicconfig.Unlimited + " message.timestamp.after.max.ms=3600000"
 	const clean, unclean = topicconfig.UncleanElection + "=false", topicconfig.UncleanElection + "=true"
-	recreateSource := func(t *topicConfigs) { t.sourceIDs = map[string]route.TopicID{"orders": {9}} }
 	creating := func(overrides map[string]string) func(*topicConfigs) {
 		return func(t *topicConfigs) {
 			t.record, t.overrides = topicconfig.Record{Creating: []string{"cleanup.policy", "retention.ms"}}, overrides
@@ -85,7 +84,18 @@ func TestConfigPlan(t *testing.T) {
 				t.record.Withheld = map[string]string{"retention.ms": "5"}
 			},
 		},
-		"a shorter retention is followed": {source: "retention.ms=5", want: "pending:retention.ms=5"},
+		"a shorter retention is held": {
+			source: "retention.ms=5 max.message.bytes=200", want: "pending:max.message.bytes=200 held:retention.ms=5",
+		},
+		"a shorter retention of a rule is held": {
+			cfg: Config{Configs: topicconfig.Policy{Overrides: pairs("retention.ms=5")}}, want: "held:retention.ms=5",
+		},
+		"a promote leaves a change held": {
+			source: "retention.ms=5", change: func(t *topicConfigs) { t.sources[0].Promoted = true }, want: "held:retention.ms=5",
+		},
+		"a topic with a declared writer is never changed": {
+			source: "retention.ms=5000", change: func(t *topicConfigs) { t.declaredWriter = "shared" }, want: "skipped:retention.ms=5000",
+		},
 		"another spelling is no difference": {
 			source: "cleanup.policy=compact,delete", target: "cleanup.policy=delete,compact",
 			cfg: Config{Configs: topicconfig.Policy{Overrides: map[string]string{"min.cleanable.dirty.ratio": "0.50"}}},
@@ -100,14 +110,14 @@ func TestConfigPlan(t *testing.T) {
 			source: "retention.ms=5", change: func(t *topicConfigs) { t.targetID = route.TopicID{9} }, want: "skipped:retention.ms=5",
 		},
 		"a topic is owned after a crash that followed its creation": {
-			source: "retention.ms=5", change: creating(configs("")), want: "pending:retention.ms=5",
+			source: "retention.ms=5", change: creating(configs("")), want: "held:retention.ms=5",
 		},
 		"a topic that an operator created after a failed creation is not owned": {
 			source: "retention.ms=5", change: creating(map[string]string{"retention.ms": "1000"}), want: "skipped:retention.ms=5",
 		},
 		"an existing topic keeps its timestamp type": {
 			source: "retention.ms=5", target: "message.timestamp.type=LogAppendTime", change: creating(nil),
-			cfg: Config{Configs: topicconfig.Policy{ExistingTopics: true}}, want: "pending:retention.ms=5 withheld:message.timestamp.type=CreateTime",
+			cfg: Config{Configs: topicconfig.Policy{ExistingTopics: true}}, want: "held:retention.ms=5 withheld:message.timestamp.type=CreateTime",
 		},
 		"identical topics have no difference, although the mirror prefers other timestamp bounds": {
 			source: kafka4Bounds, target: kafka4Bounds, change: creating(nil),
@@ -123,20 +133,6 @@ func TestConfigPlan(t *testing.T) {
 		},
 		"a topic that is being padded waits": {
 			source: "cleanup.policy=compact", change: func(t *topicConfigs) { t.waiting = "padding" }, want: "waiting:cleanup.policy=compact",
-		},
-		"a recreated source topic does not delete the old records": {
-			source: "retention.ms=5 max.message.bytes=200", change: recreateSource, want: "pending:max.message.bytes=200 blocked:retention.ms=5",
-		},
-		"retention is not lowered while the operator is asked to change the cleanup policy": {
-			source: "retention.ms=5 cleanup.policy=compact,delete", target: "retention.ms=-1 cleanup.policy=compact", change: recreateSource,
-			want: "blocked:cleanup.policy=compact,delete blocked:retention.ms=5",
-		},
-		"a source topic without an ID was seen to be missing": {
-			source: "retention.ms=5", want: "blocked:retention.ms=5", change: func(t *topicConfigs) {
-				t.sourceIDs, t.copied = map[string]route.TopicID{"orders": {}}, nil
-				t.record.Sources = t.sourceIDs
-				t.record = sourceMissing(t.record, "orders")
-			},
 		},
 		"the size limit is not lowered": {source: "max.message.bytes=50", want: "withheld:max.message.bytes=50"},
 		"a default size limit is no loss on a target without that config": {
@@ -161,20 +157,9 @@ func TestConfigPlan(t *testing.T) {
 				var changes []Change
 				changes, topic.record = planConfigs(tc.cfg, topic)
 				require.ElementsMatch(t, strings.Fields(tc.want), statuses(changes))
-				topic.copied = topic.sourceIDs // the workers resume in a recreated topic
 			}
 		})
 	}
-}
-
-func TestSyncFollowsARecreatedSourceAfterTheOperatorHasAgreed(t *testing.T) {
-	t.Parallel()
-	agreed := createdTopic("retention.ms=5", "retention.ms=5")
-	agreed.record.Sources = map[string]route.TopicID{"orders": {9}}
-	later := createdTopic("retention.ms=3", "retention.ms=5")
-	_, later.record = planConfigs(Config{}, agreed)
-	changes, _ := planConfigs(Config{}, later)
-	require.Equal(t, []string{"pending:retention.ms=3"}, statuses(changes))
 }
 
 func TestExistingTopicGetsItsTimestampLimitsBackAlsoIfItIsSynced(t *testing.T) {

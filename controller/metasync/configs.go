@@ -125,11 +125,13 @@ func (r *configRound) leaveOutDropped(topic string, changes []*Change) {
 	}
 }
 
-// planConfigRound reads both clusters and plans all mirrored topics as if no other route wrote them. Call
-// findWriters or findWritersIfNeeded before the round is applied.
-func (s *Syncer) planConfigRound(ctx context.Context) (*configRound, error) {
-	now, err := s.read(ctx, s.deps.Topics, true)
+// planConfigRound reads both clusters and plans all mirrored topics. Every change that deletes records earlier is held.
+func (s *Syncer) planConfigRound(ctx context.Context, topics func() []Topic) (*configRound, error) {
+	now, err := s.read(ctx, topics, true)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.readHoldings(ctx, now); err != nil {
 		return nil, err
 	}
 	return s.planAllConfigs(ctx, now, planConfigs)
@@ -149,9 +151,14 @@ func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs 
 		},
 		targetID:  target.ID,
 		overrides: to.settings[mirror.name].Overrides,
+
+		declaredWriter: mirror.declaredWriter(r.cfg),
+
+		holding: r.now.holdings[mirror.name].Of(target.ID),
+		before:  to.settings[mirror.name].Effective,
+		applied: map[string]string{},
+		whyHeld: heldAtCutover,
 	}
-	shared := slices.ContainsFunc(mirror.sources, func(t Topic) bool { return t.Shared })
-	configs.declaredWriter = topicconfig.DeclaredWriter(shared, r.cfg.DropLoops)
 	if len(target.Partitions) == 0 {
 		r.changes = append(r.changes, mirror.change("*", Waiting,
 			"the target topic does not exist yet, or the principal may not describe it"))
@@ -165,7 +172,6 @@ func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs 
 		}
 		source := r.now.source.Topics[topic.Source]
 		if len(source.Partitions) == 0 {
-			r.records[mirror.name] = sourceMissing(configs.record, topic.Source)
 			reason := "source topic " + topic.Source + " does not exist, or the principal may not describe it"
 			r.changes = append(r.changes, mirror.change("*", Skipped, reason))
 			return nil
@@ -179,6 +185,7 @@ func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs 
 			Configs:    from.settings[topic.Source].Effective,
 			Set:        from.settings[topic.Source].Overrides,
 		}
+		configs.heldOnSource = r.originals[topic.Source].StillHeld(found.Configs, configs.target.Configs)
 		configs.sourceConfigs = append(configs.sourceConfigs,
 			r.policyOf(mirror).WithoutStandbySettings(found, r.originals[topic.Source], configs.target.Configs))
 	}
@@ -207,14 +214,35 @@ func (r *configRound) unreadable(t *topicConfigs, err error) {
 
 func (r *configRound) plan() []Change { return r.changes }
 
-// apply stores the records and alters the topics. The records come first, so that the ID of a source topic is known
-// before its configs are followed.
+// apply stores the records, alters the topics, and stores what it has set and what it holds.
 func (r *configRound) apply(ctx context.Context) error {
 	if err := r.storeRecords(ctx, r.now, r.records); err != nil {
 		return err
 	}
-	r.send(ctx, r.withStatus(Pending), false)
-	return r.err
+
+	var first, second []*Change
+	for _, c := range r.withStatus(Pending) {
+		if r.needsOthersFirst(c) {
+			second = append(second, c)
+		} else {
+			first = append(first, c)
+		}
+	}
+	r.send(ctx, first, false)
+	for _, c := range second {
+		if r.needsOthersFirst(c) && r.err == nil {
+			c.block("the target has not applied the unlimited retention without which this change would delete records")
+		}
+	}
+	r.send(ctx, slices.DeleteFunc(second, r.needsOthersFirst), false)
+
+	storeErr := r.storeHoldings(ctx)
+	return cmp.Or(r.err, storeErr)
+}
+
+func (r *configRound) needsOthersFirst(c *Change) bool {
+	input := r.inputs[c.Topic]
+	return !input.deletes && topicconfig.NeedsOthersFirst(input.target.Configs, c.Name, c.Desired)
 }
 
 // observeConfigs is the round of a route whose config sync is disabled. It changes no topic, but a failback needs
@@ -222,7 +250,7 @@ func (r *configRound) apply(ctx context.Context) error {
 func (s *Syncer) observeConfigs(ctx context.Context) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	r, err := s.planConfigRound(ctx)
+	r, err := s.planConfigRound(ctx, s.deps.Topics)
 	if err == nil {
 		err = s.storeRecords(ctx, r.now, r.records)
 	}
@@ -284,6 +312,9 @@ func (r *configRound) send(ctx context.Context, all []*Change, validateOnly bool
 		switch {
 		case !differs:
 			r.err = cmp.Or(r.err, c.finish(result.Err))
+			if c.Status == Applied && !validateOnly {
+				r.inputs[c.Topic].applied[c.Name] = c.Desired
+			}
 		case r.protectsRecords(c), byRule && difference.Rejected: // the latter is an invalid rule
 			c.block(difference.Reason)
 		default:
@@ -295,6 +326,9 @@ func (r *configRound) send(ctx context.Context, all []*Change, validateOnly bool
 
 func (r *configRound) unsafeAlone(topic string, accepted map[string]string) []string {
 	input := r.inputs[topic]
+	if !input.deletes {
+		return topicconfig.Destructive(input.target.Configs, accepted)
+	}
 	return r.policyOf(input.mirrored).UnsafeAlone(input.sourceConfigs, input.target, accepted)
 }
 

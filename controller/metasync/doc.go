@@ -14,15 +14,15 @@
 //   - A failed read changes nothing. DENY ACLs are not deleted either if the source lists no ACL at all.
 //   - Configs change only on topics that this route created, unless topicconfig.Policy.ExistingTopics is set.
 //     The one exception is the timestamp limits that Reclaim lifts and Release restores.
-//   - A round never changes a topic that has another writer. A target topic deletes data earlier only if
-//     the lineage records on the target were read in the same round (other_writers.go).
+//   - A round never changes a topic for which the configuration declares another writer.
+//   - A change that lets a topic delete records earlier is held. Only a round that has the evidence of held.go, or an
+//     operator, applies it. A cutover never does.
 //   - A reverse direction does not copy a value that its source topic has as a setting for that cluster (original.go).
 //   - Only ACLs that the route created are deleted. An ACL is recorded in the checkpoint store before it is created.
 //   - An ACL that another client deletes is created again. Repeated deletions are reported (recreated_acls.go).
 //   - Only the client ACLs of the route's clients and groups are copied. No copy applies to a topic of another team, or
 //     to a group or a transactional ID that the target's ACLs give to another team (clientacls.go).
-//   - A target topic does not delete data earlier because its source topic was recreated, or because the target
-//     rejected one of several changes.
+//   - A target topic does not delete data earlier because the target rejected one of several changes.
 //   - A config that the target does not apply is reported once and then left out, unless records depend on it (dropped.go).
 //   - A principal gets no access to a target topic that it lacks on the topic's source, and no write access before the
 //     topic is promoted. Release grants only what the source granted when it was last read.

@@ -18,6 +18,8 @@ type Forecast struct {
 	Created, Deleted []admin.Binding
 	// Configs are the configs that the failover would set, by target topic.
 	Configs map[string]map[string]string
+	// Synced is true for the target topics that config sync changes. A change that it holds is no difference there.
+	Synced map[string]bool
 	// Limits have the codes config_differs and prefix_not_released.
 	Limits []status.Condition
 	// Originals are the arguments for topicconfig.Policy.WithoutStandbySettings, by source topic.
@@ -28,6 +30,7 @@ type Forecast struct {
 func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, error) {
 	result, err := s.Release(ctx, Request{Topics: topics, WholeRoute: true, DryRun: true})
 	forecast := Forecast{ACLs: result.ignored, Configs: map[string]map[string]string{}, Limits: result.limits}
+	forecast.Synced = result.synced
 	for _, c := range pointers(result.Changes) {
 		switch {
 		case c.Action == Create:

@@ -17,10 +17,15 @@ func (t *topicConfigs) original(policy topicconfig.Policy, changes []Change) top
 			planned[c.Name] = c.Desired
 		}
 	}
-	return topicconfig.Original{
-		Replicas: t.sourceReplicas,
-		Configs:  policy.Settings(t.record.Original, t.sourceConfigs, t.target.Configs, t.overrides, planned),
+	settings := policy.Settings(t.record.Original, t.sourceConfigs, t.target.Configs, t.overrides, planned)
+	// A held value of the source may be a mistake, so a failback must not create the topic with it.
+	for key, setting := range settings {
+		if t.held[key] != "" && policy.Overrides[key] == "" {
+			setting.Own = ""
+			settings[key] = setting
+		}
 	}
+	return topicconfig.Original{Replicas: t.sourceReplicas, Configs: settings}
 }
 
 // readOriginals returns what the forward direction remembers about the given source topics of a reverse direction. It

@@ -58,13 +58,13 @@ func TestSettingsForTheStandbyDoNotReachTheOtherCluster(t *testing.T) {
 		},
 		"other configs still follow": {
 			policies: []topicconfig.Policy{overriding("segment.ms=1000")}, later: enabled(),
-			changed: "retention.ms=6000", want: "retention.ms=6000",
+			changed: "compression.type=zstd", want: "compression.type=zstd",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const defaults = "flush.ms=9 message.timestamp.after.max.ms=" + topicconfig.Unlimited
-			standby := topicconfig.With(pairs(defaults+" message.timestamp.before.max.ms=1 segment.ms=1"), pairs(tc.standby))
+			standby := topicconfig.With(pairs(defaults+" message.timestamp.before.max.ms=1 segment.ms=1 retention.ms=10"), pairs(tc.standby))
 			forward := newFixture(t, Config{}, pairs(own+" "+defaults), standby)
 			all, err := forward.deps.Source.Admin.TopicConfigs(t.Context(), "orders")
 			require.NoError(t, err)

@@ -39,6 +39,8 @@ const (
 	Waiting Status = "waiting"
 	// Withheld means that the change is applied when its topic is promoted.
 	Withheld Status = "withheld"
+	// Held means that the change would let the topic delete records earlier. held.go explains when it is applied.
+	Held Status = "held"
 	// Skipped means that the change is not applied, by design or because the target keeps its own value.
 	Skipped Status = "skipped"
 	// Blocked means that the change needs an operator: it is not safe, or the target rejects it although it is needed.
@@ -61,6 +63,7 @@ type Change struct {
 	DirectionTag bool `json:"-"`
 
 	source  string        // a source topic of Topic, for events
+	whyHeld string        // the Reason of a Held change, without the remedy
 	binding admin.Binding // the ACL
 	warn    bool          // the operator gets an event with Reason
 	dropped bool          // the change is Skipped, because the target does not apply it

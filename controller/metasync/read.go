@@ -22,8 +22,6 @@ type mirrored struct {
 	sources []Topic
 	// waiting describes why the topic must be left alone for now, or is empty.
 	waiting string
-	// copied has the IDs of the source topics that the checkpoints refer to.
-	copied map[string]route.TopicID
 }
 
 // promoted reports whether applications may write to the target topic.
@@ -39,12 +37,19 @@ func (m *mirrored) sourceNames() []string {
 	return names
 }
 
+// declaredWriter returns the result of topicconfig.DeclaredWriter.
+func (m *mirrored) declaredWriter(cfg Config) string {
+	shared := slices.ContainsFunc(m.sources, func(t Topic) bool { return t.Shared })
+	return topicconfig.DeclaredWriter(shared, cfg.DropLoops)
+}
+
 // snapshot is the state that both planners need.
 type snapshot struct {
 	topics         []*mirrored // sorted
 	records        map[string]topicconfig.Record
-	source, target *wire.Metadata // see Metadata; source is nil if the source is not read
-	sourceID       string         // the source's cluster ID; empty if unknown
+	holdings       map[string]topicconfig.Holding // only readHoldings sets it
+	source, target *wire.Metadata                 // see Metadata; source is nil if the source is not read
+	sourceID       string                         // the source's cluster ID; empty if unknown
 }
 
 // read returns the state of the route and the metadata of the clusters.
@@ -121,7 +126,7 @@ func groupByTarget(topics []Topic) []*mirrored {
 	}
 	all := make([]*mirrored, 0, len(byTarget))
 	for _, name := range slices.Sorted(maps.Keys(byTarget)) {
-		all = append(all, &mirrored{name: name, sources: byTarget[name], copied: map[string]route.TopicID{}})
+		all = append(all, &mirrored{name: name, sources: byTarget[name]})
 	}
 	return all
 }
@@ -175,8 +180,6 @@ func (m *mirrored) compareCheckpoints(checkpoints map[route.Partition]*offsets.C
 		case c.TargetTopicID.Differs(target):
 			m.waiting = fmt.Sprintf("target topic %s was recreated, and partition %s has not resumed", m.name, p)
 			return
-		default:
-			m.copied[p.Topic] = c.SourceTopicID
 		}
 	}
 }

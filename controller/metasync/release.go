@@ -33,12 +33,13 @@ type Released struct {
 	Changes []Change
 	// Unapplied are the changes that an operator has to make. Each has a Reason.
 	Unapplied []Change
-	// Warnings have the codes no_writer, extra_access and prefix_not_released. Their
+	// Warnings have the codes config_held, no_writer, extra_access and prefix_not_released. Their
 	// subjects are source topics, the names in client ACLs, or ACLs.
 	Warnings []status.Condition
 
 	ignored []admin.Binding    // see choice
 	limits  []status.Condition // the warnings about prefixed topic ACLs
+	synced  map[string]bool    // see Forecast
 }
 
 // add adds the changes of one kind.
@@ -91,6 +92,8 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 	if configs != nil {
 		configErr = s.applyReleased(ctx, Configs, configs, req.DryRun)
 		result.add(configs.plan(), req.DryRun)
+		result.Warnings = append(result.Warnings, heldNotes(configs.plan())...)
+		result.synced = s.syncedTopics(now)
 	}
 	if !s.enabled(ACLs) {
 		return result, configErr
@@ -125,19 +128,21 @@ func (s *Syncer) applyReleased(ctx context.Context, kind Kind, planned round, dr
 
 // planReleasedConfigs plans the configs of a Release. The result is nil if config sync is disabled.
 func (s *Syncer) planReleasedConfigs(ctx context.Context, now snapshot, dryRun bool) (planned *configRound, err error) {
-	if now.source == nil { // a failover reads only the topics that it may change
-		now.topics = slices.DeleteFunc(slices.Clone(now.topics), func(m *mirrored) bool {
-			record := now.records[m.name]
-			return len(record.Withheld)+len(record.Lifted) == 0
-		})
-	}
 	if !s.enabled(Configs) {
 		return nil, nil
+	}
+	if err = s.readHoldings(ctx, &now); err != nil {
+		return nil, err
+	}
+	if now.source == nil { // a failover reads only the topics that it may change or report
+		now.topics = slices.DeleteFunc(slices.Clone(now.topics), func(m *mirrored) bool {
+			record := now.records[m.name]
+			return len(record.Withheld)+len(record.Lifted)+len(now.holdings[m.name].Held) == 0
+		})
 	}
 	if planned, err = s.planAllConfigs(ctx, &now, planConfigs); err != nil {
 		return nil, err
 	}
-	planned.findWritersIfNeeded(ctx)
 	if dryRun {
 		planned.validate(ctx, Pending)
 	}

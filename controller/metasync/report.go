@@ -128,7 +128,7 @@ func (r *result) setFailure(changes []Change, err error) {
 	r.failing = err != nil
 }
 
-// Conditions returns the failures of the latest rounds. It does no I/O.
+// Conditions returns the failures and the held changes of the latest rounds. It does no I/O.
 func (s *Syncer) Conditions() (conditions []status.Condition) {
 	results := s.leaderResults()
 	if results != nil {
@@ -139,7 +139,7 @@ func (s *Syncer) Conditions() (conditions []status.Condition) {
 			conditions = append(conditions, status.SyncFailed.Of(status.ScopeResource, string(kind), failure))
 		}
 	}
-	return conditions
+	return append(conditions, results[Configs].notes...)
 }
 
 // metrics are the counters of a Syncer.
@@ -184,7 +184,7 @@ func (s *Syncer) gauges(labels prometheus.Labels) prometheus.CollectorFunc {
 		for kind, r := range s.leaderResults() {
 			since := cmp.Or(r.lastSync, r.termStart)
 			to <- prometheus.MustNewConstMetric(age, prometheus.GaugeValue, time.Since(since).Seconds(), string(kind))
-			for _, state := range []Status{Pending, Waiting, Withheld, Skipped, Blocked} {
+			for _, state := range []Status{Pending, Waiting, Withheld, Held, Skipped, Blocked} {
 				to <- prometheus.MustNewConstMetric(pending, prometheus.GaugeValue, float64(r.counts[state]),
 					string(kind), string(state))
 			}

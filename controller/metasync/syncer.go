@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -34,7 +35,9 @@ type Config struct {
 	// DeadLetterTopic returns the name of a source topic's dead-letter topic. It may be nil.
 	DeadLetterTopic func(source string) string
 
-	targetBootstrap []string // for the commands in messages
+	// The following fields are for the commands in messages.
+	targetBootstrap []string
+	routeName       string
 }
 
 // Topic is a mirrored source topic.
@@ -81,6 +84,9 @@ type Deps struct {
 	// Ambiguous reports whether the route would give the target name of a source topic to another source topic as well.
 	// It may be nil.
 	Ambiguous func(source string) bool
+	// OwnRecords returns why the copy of a source topic may have a record that the source never had. It omits a topic only
+	// if it has evidence that there is none. It may be nil without a Store.
+	OwnRecords func(ctx context.Context, sources []string) (map[string]string, error)
 }
 
 // Syncer syncs the topic configs and the ACLs of one route. It is safe for concurrent use.
@@ -116,12 +122,13 @@ type round interface {
 // result is the outcome of the rounds of one kind in the current term of leadership.
 type result struct {
 	termStart time.Time
-	lastSync  time.Time         // zero if no round has succeeded
-	counts    map[Status]int    // the changes that remained after the last round that could be planned
-	warnings  map[string]string // the reported problems of that round: reasons by Change.ID
-	problem   string            // the reported error of the last round
-	failing   bool              // the last round had an error
-	failure   string            // the message of the condition sync_failed, or ""
+	lastSync  time.Time          // zero if no round has succeeded
+	counts    map[Status]int     // the changes that remained after the last round that could be planned
+	warnings  map[string]string  // the reported problems of that round: reasons by Change.ID
+	problem   string             // the reported error of the last round
+	failing   bool               // the last round had an error
+	failure   string             // the message of the condition sync_failed, or ""
+	notes     []status.Condition // the other conditions of the last round that could be planned
 }
 
 // New returns a Syncer. It does no I/O.
@@ -129,6 +136,7 @@ func New(cfg Config, deps Deps) *Syncer {
 	s := &Syncer{cfg: cfg, deps: deps, clock: time.Now, results: map[Kind]result{}}
 	s.metrics = newMetrics(s)
 	s.SetReaders(nil)
+	s.cfg.routeName = deps.Route.ID().Name
 	if deps.Target != nil {
 		s.cfg.targetBootstrap = deps.Target.Config.Bootstrap
 	}
@@ -142,15 +150,14 @@ func (s *Syncer) enabled(kind Kind) bool {
 	return kind == Configs && s.cfg.Configs.Enabled || kind == ACLs && s.cfg.ACLs
 }
 
-// planKind plans one kind. The two kinds read the clusters separately, so that they fail separately. findWriters is
-// configRound.findWriters or configRound.findWritersIfNeeded.
-func (s *Syncer) planKind(ctx context.Context, kind Kind, findWriters func(*configRound, context.Context)) (round, error) {
+// planKind plans one kind. The two kinds read the clusters separately, so that they fail separately.
+func (s *Syncer) planKind(ctx context.Context, kind Kind) (round, error) {
 	if kind == Configs {
-		r, err := s.planConfigRound(ctx)
+		r, err := s.planConfigRound(ctx, s.deps.Topics)
 		if err != nil {
 			return nil, err
 		}
-		findWriters(r, ctx)
+		r.reviewHeld(ctx)
 		return r, nil
 	}
 	now, err := s.read(ctx, s.deps.Topics, true)
@@ -170,7 +177,7 @@ func (s *Syncer) Plan(ctx context.Context) Plan {
 		if !last.lastSync.IsZero() {
 			state.LastSync = &last.lastSync
 		}
-		if r, err := s.planKind(ctx, kind, (*configRound).findWriters); err != nil {
+		if r, err := s.planKind(ctx, kind); err != nil {
 			state.Error = err.Error()
 		} else {
 			if configs, ok := r.(*configRound); ok {
@@ -243,6 +250,9 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err
 		changes = r.plan()
 		next.counts, next.warnings = s.reportChanges(kind, s.recreated.withoutRepeated(changes), next.warnings)
 	}
+	if configs, planned := r.(*configRound); planned {
+		next.notes = configs.notes()
+	}
 	if ctx.Err() != nil { // the term has ended, or a failover no longer waits
 		return changes, err
 	}
@@ -262,7 +272,7 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err
 func (s *Syncer) planAndApply(ctx context.Context, kind Kind) (round, error) {
 	for {
 		releases := s.releases.Load()
-		r, err := s.planKind(ctx, kind, (*configRound).findWritersIfNeeded)
+		r, err := s.planKind(ctx, kind)
 		if err != nil {
 			return nil, err
 		}

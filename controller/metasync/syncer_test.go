@@ -226,18 +226,18 @@ func TestPlanChangesNothingAndPaddingDelaysBothKinds(t *testing.T) {
 	t.Parallel()
 	cfg := syncExisting()
 	cfg.ACLs = true
-	f := newFixture(t, cfg, map[string]string{"cleanup.policy": "compact"}, nil)
+	f := newFixture(t, cfg, pairs("compression.type=zstd"), nil)
 	f.grant(f.deps.Source, "allow u read topic orders")
-	require.Contains(t, statuses(f.Plan(t.Context()).Changes), "pending:cleanup.policy=compact")
+	require.Contains(t, statuses(f.Plan(t.Context()).Changes), "pending:compression.type=zstd")
 	f.store.padding.Store(true)
 	ready, err := f.Sync(t.Context())
 	require.NoError(t, err)
 	require.False(t, ready)
-	require.Equal(t, "delete", f.targetConfigs()["cleanup.policy"])
+	require.Equal(t, "producer", f.targetConfigs()["compression.type"])
 	f.requireTargetACLs("")
 	f.store.padding.Store(false)
 	require.NoError(t, f.sync())
-	require.Equal(t, "compact", f.targetConfigs()["cleanup.policy"])
+	require.Equal(t, "zstd", f.targetConfigs()["compression.type"])
 	f.requireTargetACLs("allow u read topic orders")
 }
 

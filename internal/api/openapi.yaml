@@ -1342,7 +1342,7 @@ components:
         name: {type: string, description: 'The config key, * for all configs of the topic, or the ACL as text.'}
         current: {type: string, description: The value of the config on the target.}
         desired: {type: string, description: The value that the config should have.}
-        status: {type: string, enum: [pending, waiting, withheld, skipped, blocked], description: The next round applies a pending change if sync is enabled. A blocked change needs an operator.}
+        status: {type: string, enum: [pending, waiting, withheld, held, skipped, blocked], description: The next round applies a pending change if sync is enabled. A held change would let the topic delete records earlier. A blocked change needs an operator.}
         reason: {type: string, description: Why the change is not pending.}
     SubjectList:
       type: object

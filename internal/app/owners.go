@@ -31,9 +31,10 @@ import (
 func followsTopic() []ownership.Follow {
 	return []ownership.Follow{
 		offsets.FollowGaps,
-		topicconfig.FollowRecords, // whether the mirror has created the target topic, and the withheld configs
-		topics.FollowOwnConfigs,   // the configs that a padding has replaced
-		metasync.FollowACLs,       // the ACLs that the mirror has created; it needs the result of FollowRecords
+		topicconfig.FollowRecords,  // whether the mirror has created the target topic, and the withheld configs
+		topicconfig.FollowHoldings, // the configs that the mirror has set, and the held changes
+		topics.FollowOwnConfigs,    // the configs that a padding has replaced
+		metasync.FollowACLs,        // the ACLs that the mirror has created; it needs the result of FollowRecords
 	}
 }
 

@@ -12,9 +12,10 @@ import (
 const (
 	topicsPlaceholder = " --topics TOPIC"
 	routePlaceholder  = " --route ROUTE"
-	// rebuildPlaceholder is the command that takes the names of topics as its arguments.
-	rebuildPlaceholder = "topics rebuild TOPIC"
 )
+
+// topicArgumentsPlaceholder matches the commands that take the names of topics as their arguments.
+var topicArgumentsPlaceholder = regexp.MustCompile(`(topics rebuild|sync apply) TOPIC`)
 
 // oneTopicPlaceholder matches the commands that take the name of one mirrored topic.
 var oneTopicPlaceholder = regexp.MustCompile(`(topics (?:remove|resume|limit)|--topic) TOPIC`)
@@ -62,7 +63,7 @@ var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
 
 // Complete replaces the placeholders of the commands that a text has in backquotes, and limits them to Patterns.
 func (s Scope) Complete(text string) string {
-	namesTopics := strings.Contains(text, topicsPlaceholder) || strings.Contains(text, rebuildPlaceholder)
+	namesTopics := strings.Contains(text, topicsPlaceholder) || topicArgumentsPlaceholder.MatchString(text)
 	if n := len(s.names()); n > maxTopics && namesTopics {
 		text = strings.TrimSuffix(text, ".") +
 			fmt.Sprintf(". The command names only the first %d of %d topics, so repeat it for the others.", maxTopics, n)
@@ -96,7 +97,7 @@ func (s Scope) fill(line string) string {
 		line = withArguments(line, "TOPIC", names[0])
 	case strings.HasPrefix(line, "causeway groups sync "): // its flag takes names instead of patterns
 		line = strings.Replace(line, topicsPlaceholder, " --topics "+strings.Join(names, ","), 1)
-	case strings.Contains(line, rebuildPlaceholder):
+	case topicArgumentsPlaceholder.MatchString(line):
 		line = withArguments(line, "TOPIC", names...)
 	}
 	return strings.Replace(line, topicsPlaceholder, s.topicsFlag(), 1)

@@ -1497,6 +1497,18 @@
   remedy: >-
     Set the quotas on {target} with `kafka-configs.sh`, or add them to `route.readiness.ignore`.
   ignorable: true
+- code: config_held
+  condition: config_held
+  severity: info
+  summary: config changes that delete records are held, so {target} keeps more than {source}
+  remedy: >-
+    This costs only disk space. If the change is intended and you do not want to wait, run
+    `causeway sync apply TOPIC --route ROUTE`, which first shows what it deletes.
+  in:
+    cutover:
+      remedy: >-
+        The topics keep more records on {target} than they did on {source}. If the change is intended, run
+        `causeway sync apply TOPIC --route ROUTE`, which first shows what it deletes.
 - code: copies_not_purged
   condition: maintenance_needed
   severity: info

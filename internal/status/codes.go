@@ -284,6 +284,7 @@ const (
 	AccessNotRestricted   Code = "access_not_restricted"
 	AccessNotChecked      Code = "access_not_checked"
 	QuotaMissing          Code = "quota_missing"
+	ConfigHeld            Code = "config_held"
 	CopiesNotPurged       Code = "copies_not_purged"
 
 	UncleanElectionEnabled Code = "unclean_election_enabled"

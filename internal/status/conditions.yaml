@@ -135,6 +135,11 @@
     - name: copy_only
       summary: Topics are only copied, and have no readiness and no cutover.
       action: To migrate one, stop its applications, and run `causeway wait` and `causeway groups sync`.
+    - name: config_held
+      summary: Config changes that delete records are held, so the standby keeps more than the source. This is only a note.
+      action: >-
+        `causeway sync plan` shows [why each change is held](../guides/standby.md#changes-that-delete-records). To apply it
+        now, run `causeway sync apply TOPIC`.
 
 - title: During and after a cutover
   conditions:

@@ -170,8 +170,8 @@ func (p Policy) Changes(sources []Source, target Target) map[string]string {
 	return changes
 }
 
-// Raises returns the Changes that let a target topic keep and accept more records, if it has a conflict. They make the
-// topic delete nothing earlier.
+// Raises returns the Changes that let a target topic keep and accept more records, if it has a conflict. None of them
+// makes the topic delete earlier, whichever of the others the target rejects.
 func (p Policy) Raises(sources []Source, target Target) map[string]string {
 	conflicting := map[string]bool{}
 	for _, c := range p.Conflicts(sources, target) {
@@ -183,10 +183,9 @@ func (p Policy) Raises(sources []Source, target Target) map[string]string {
 		return nil
 	}
 
-	changes := p.Changes(sources, target)
-	risky := Risky(target.Configs, changes)
-	maps.DeleteFunc(changes, func(key, _ string) bool {
-		return slices.Contains(risky, key) || !conflicting[key] && !LimitsRetention(key)
+	changes, _ := p.Hold(target.Configs, p.Changes(sources, target))
+	maps.DeleteFunc(changes, func(key, value string) bool {
+		return NeedsOthersFirst(target.Configs, key, value) || !conflicting[key] && !LimitsRetention(key)
 	})
 	return changes
 }
@@ -346,18 +345,6 @@ func Destructive(current, changes map[string]string) (keys []string) {
 		}
 	}
 	slices.Sort(keys)
-	return keys
-}
-
-// Risky is like Destructive, for changes of which an operator may apply the destructive ones later. A shorter retention
-// is harmless on a compacted topic. But if the operator is asked to set the cleanup.policy, that step alone would then
-// delete the old records. Risky lists such a retention too.
-func Risky(current, changes map[string]string) []string {
-	keys := Destructive(current, changes)
-	if slices.Contains(keys, CleanupPolicy) {
-		afterwards := With(current, map[string]string{CleanupPolicy: changes[CleanupPolicy]})
-		keys = append(keys, Destructive(afterwards, changes)...)
-	}
 	return keys
 }
 

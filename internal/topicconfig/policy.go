@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // Policy holds the exceptions to the rule that a target topic has the configs of its source topic.
@@ -17,6 +19,9 @@ type Policy struct {
 	Enabled bool `yaml:"enabled"`
 	// ExistingTopics also changes the configs of target topics that the route did not create.
 	ExistingTopics bool `yaml:"existing_topics"`
+	// DeletionDelay is how long the source must keep a value that deletes records earlier, such as a shorter retention,
+	// before the target topic gets it.
+	DeletionDelay yamlconf.Duration `yaml:"deletion_delay" default:"24h"`
 	// Include lists topic configs, such as segment.ms, that are copied in addition to the default ones.
 	Include []string `yaml:"include"`
 	// Exclude lists topic configs that are neither copied nor compared.

@@ -17,10 +17,9 @@ import (
 type Record struct {
 	// Creating lists the configs of the CreateTopics request. It stays set if the target has no topic IDs.
 	Creating []string `json:"creating,omitempty"`
-	// Created is the ID of the target topic that the route created. A recreated topic has another ID. Config sync
-	// clears it when it leaves the topic to another route.
+	// Created is the ID of the target topic that the route created. A recreated topic has another ID.
 	Created route.TopicID `json:"created,omitzero"`
-	// Sources are the IDs of the source topics whose records the target topic holds, by name.
+	// Sources are the IDs of the source topics whose configs the target topic has last had, by name.
 	Sources map[string]route.TopicID `json:"sources,omitempty"`
 	// Withheld has the values of Policy.Remaining that the target topic lacks, so that a failover needs no source.
 	Withheld map[string]string `json:"withheld,omitempty"`

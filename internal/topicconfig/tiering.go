@@ -8,10 +8,11 @@ import (
 
 // The topic configs of tiered storage (KIP-405 and KIP-950).
 const (
-	RemoteStorageEnable = "remote.storage.enable"
-	remoteCopyDisable   = "remote.log.copy.disable"
-	localRetentionMs    = "local.retention.ms"
-	localRetentionBytes = "local.retention.bytes"
+	RemoteStorageEnable   = "remote.storage.enable"
+	remoteCopyDisable     = "remote.log.copy.disable"
+	remoteDeleteOnDisable = "remote.log.delete.on.disable"
+	localRetentionMs      = "local.retention.ms"
+	localRetentionBytes   = "local.retention.bytes"
 )
 
 // suggestedLocalRetention applies if the source topic has no local retention that suits the target topic.

@@ -237,7 +237,8 @@ func (f flow) configSync() configSync {
 	if enabled {
 		f.note(Difference, "sync.topic.configs.enabled",
 			"is on, and Causeway syncs retention, compaction, compression and max.message.bytes; "+
-				"list other configs in sync.configs.include")
+				"list other configs in sync.configs.include; a value that would make an existing copy delete records "+
+				"earlier is held until you run `causeway sync apply`")
 	}
 	return c
 }

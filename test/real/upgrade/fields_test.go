@@ -41,6 +41,7 @@ var storedTypes = map[string][]string{
 	"internal/coordination":   {"Route", "StoredRoutes", "storedTopic", "storedCommand", "storedWorker", "storedView"},
 	"internal/gateway":        {"stateRecord"},
 	"internal/state":          {"Snapshot"},
+	"internal/topicconfig":    {"Holding"},
 	"offsets":                 {"Gap", "Owner"},
 }
 
