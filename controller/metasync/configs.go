@@ -125,9 +125,9 @@ func (r *configRound) leaveOutDropped(topic string, changes []*Change) {
 	}
 }
 
-// planConfigRound reads both clusters and plans all mirrored topics. Every change that deletes records earlier is held.
-func (s *Syncer) planConfigRound(ctx context.Context, topics func() []Topic) (*configRound, error) {
-	now, err := s.read(ctx, topics, true)
+// planConfigRound reads the clusters and plans the topics. Every change that deletes records earlier is held.
+func (s *Syncer) planConfigRound(ctx context.Context, topics func() []Topic, withSource bool) (*configRound, error) {
+	now, err := s.read(ctx, topics, withSource)
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +250,7 @@ func (r *configRound) needsOthersFirst(c *Change) bool {
 func (s *Syncer) observeConfigs(ctx context.Context) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	r, err := s.planConfigRound(ctx, s.deps.Topics)
+	r, err := s.planConfigRound(ctx, s.deps.Topics, true)
 	if err == nil {
 		err = s.storeRecords(ctx, r.now, r.records)
 	}

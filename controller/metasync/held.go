@@ -24,7 +24,7 @@ import (
 //  2. The new values have lasted for Policy.DeletionDelay. Otherwise they may be a purge or a typing error.
 //  3. The topic has no record that the source never had. The source's configs say nothing about such a record.
 //
-// Otherwise only an operator applies them.
+// Otherwise only an operator applies them, with ApplyHeld.
 
 // heldAtCutover is the reason of a held change that no round has reviewed.
 const heldAtCutover = "a cutover does not apply a change that deletes records"

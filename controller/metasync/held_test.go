@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -184,4 +185,48 @@ func TestFailbackDoesNotCopyTheValuesOfAHold(t *testing.T) {
 		recreated, _ := enabled().Reverse().Restored(topicconfig.Source{Configs: f.targetConfigs()}, originals["orders"])
 		require.Empty(t, topicconfig.Destructive(f.targetConfigs(), recreated), "a replaced cluster must not get the mistake")
 	}
+}
+
+func TestOperatorAppliesOnlyTheChangesThatWereListed(t *testing.T) {
+	t.Parallel()
+	f := newHeldFixture(t, "retention.ms=9000")
+	f.deps.Promoted = func(context.Context) ([]Topic, error) { return nil, nil }
+	producer, err := kgo.NewClient(kgo.SeedBrokers(f.target.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))
+	require.NoError(t, err)
+	defer producer.Close()
+	for _, age := range []time.Duration{time.Hour, time.Hour, 0} {
+		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Timestamp: f.now.Add(-age)}).FirstErr())
+	}
+	dryRun := func() HeldTopics {
+		listed, err := f.ApplyHeld(t.Context(), ApplyRequest{Topics: []string{"orders", "nosuch"}, DryRun: true})
+		require.NoError(t, err)
+		require.Equal(t, []string{"nosuch"}, listed.Unknown)
+		return listed
+	}
+	apply := func(confirmation string) error {
+		_, err := f.ApplyHeld(t.Context(), ApplyRequest{Topics: []string{"orders"}, Confirmation: confirmation})
+		return err
+	}
+	require.Empty(t, dryRun().Topics)
+
+	f.alterSource("retention.ms=6000")
+	listed := dryRun()
+	require.Equal(t, []string{"held:retention.ms=6000"}, statuses(listed.Topics[0].Changes))
+	require.EqualValues(t, 3, listed.Topics[0].Records)
+	require.EqualValues(t, 2, listed.Topics[0].Expired)
+	require.ErrorIs(t, apply(""), route.ErrInvalid)
+	f.ownRecords = "a gap"
+	require.ErrorIs(t, apply(listed.Confirmation), route.ErrInvalid, "the dry run had no warning")
+	f.ownRecords = ""
+	f.alterSource("retention.ms=5000")
+	require.ErrorIs(t, apply(listed.Confirmation), route.ErrInvalid)
+	f.requireAfter(0, "retention.ms=9000")
+
+	require.NoError(t, apply(dryRun().Confirmation))
+	require.Equal(t, "5000", f.targetConfigs()["retention.ms"])
+	require.Empty(t, f.Conditions())
+
+	f.alterSource("retention.ms=4000")
+	f.requireAfter(0, "retention.ms=5000")
+	f.requireAfter(testDelay, "retention.ms=4000")
 }

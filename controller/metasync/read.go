@@ -22,6 +22,8 @@ type mirrored struct {
 	sources []Topic
 	// waiting describes why the topic must be left alone for now, or is empty.
 	waiting string
+	// copied has the IDs of the source topics that the checkpoints refer to.
+	copied map[string]route.TopicID
 }
 
 // promoted reports whether applications may write to the target topic.
@@ -126,7 +128,7 @@ func groupByTarget(topics []Topic) []*mirrored {
 	}
 	all := make([]*mirrored, 0, len(byTarget))
 	for _, name := range slices.Sorted(maps.Keys(byTarget)) {
-		all = append(all, &mirrored{name: name, sources: byTarget[name]})
+		all = append(all, &mirrored{name: name, sources: byTarget[name], copied: map[string]route.TopicID{}})
 	}
 	return all
 }
@@ -180,6 +182,8 @@ func (m *mirrored) compareCheckpoints(checkpoints map[route.Partition]*offsets.C
 		case c.TargetTopicID.Differs(target):
 			m.waiting = fmt.Sprintf("target topic %s was recreated, and partition %s has not resumed", m.name, p)
 			return
+		default:
+			m.copied[p.Topic] = c.SourceTopicID
 		}
 	}
 }

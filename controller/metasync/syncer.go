@@ -84,6 +84,8 @@ type Deps struct {
 	// Ambiguous reports whether the route would give the target name of a source topic to another source topic as well.
 	// It may be nil.
 	Ambiguous func(source string) bool
+	// Promoted lists the topics that a cutover has moved to the target. Only ApplyHeld needs it.
+	Promoted func(ctx context.Context) ([]Topic, error)
 	// OwnRecords returns why the copy of a source topic may have a record that the source never had. It omits a topic only
 	// if it has evidence that there is none. It may be nil without a Store.
 	OwnRecords func(ctx context.Context, sources []string) (map[string]string, error)
@@ -100,7 +102,7 @@ type Syncer struct {
 	syncing backoff.Mutex // allows one round at a time; lock it before applying and mu
 	// applying is held while the target is changed. It is never held during a request to the source, which may hang.
 	applying sync.Mutex
-	releases atomic.Int64 // counts the calls of Release that have ended; it changes only while applying is held
+	releases atomic.Int64 // counts the calls of Release and ApplyHeld that have ended; it changes only while applying is held
 	readers  atomic.Pointer[Readers]
 	dropped  droppedChanges
 
@@ -153,7 +155,7 @@ func (s *Syncer) enabled(kind Kind) bool {
 // planKind plans one kind. The two kinds read the clusters separately, so that they fail separately.
 func (s *Syncer) planKind(ctx context.Context, kind Kind) (round, error) {
 	if kind == Configs {
-		r, err := s.planConfigRound(ctx, s.deps.Topics)
+		r, err := s.planConfigRound(ctx, s.deps.Topics, true)
 		if err != nil {
 			return nil, err
 		}

@@ -557,6 +557,27 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/sync/apply:
+    post:
+      operationId: applyHeldConfigs
+      summary: Apply the held config changes of topics, or list what they would delete if the body sets dry_run. The changes that a cutover has left held belong to the direction of that cutover.
+      tags: [write]
+      x-roles: [controller]
+      x-access: operator
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SyncApplyRequest'}
+            example: {topics: [orders], confirmation: 5f0c2a9d41be7c03a8d6e912}
+      responses:
+        '200': {description: The topics with held changes. Check the status of each change., content: {application/json: {schema: {$ref: '#/components/schemas/HeldTopics'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/sync/plan:
     get:
       operationId: getSyncPlan
@@ -1325,6 +1346,32 @@ components:
         next: {$ref: '#/components/schemas/Next'}
         configs: {$ref: '#/components/schemas/SyncState'}
         acls: {$ref: '#/components/schemas/SyncState'}
+    SyncApplyRequest:
+      type: object
+      required: [topics]
+      properties:
+        topics: {type: array, items: {type: string}, description: The names of source topics or of their target topics.}
+        dry_run: {type: boolean, description: Only list the changes. The viewer role is enough for that.}
+        confirmation: {type: string, description: 'Required without dry_run. The confirmation of a dry run for the same topics. If the changes differ from those that it has listed, the response is 422, and nothing is applied.'}
+    HeldTopics:
+      type: object
+      required: [items, unknown, confirmation]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/HeldTopic'}}
+        unknown: {type: array, items: {type: string}, description: The requested topics that this direction neither mirrors nor has promoted. Only a dry run allows them.}
+        confirmation: {type: string, description: Identifies the listed changes.}
+    HeldTopic:
+      type: object
+      required: [topic, target_topic, cluster, changes, records, expired_records, effects, warning]
+      properties:
+        topic: {type: string, description: A source topic.}
+        target_topic: {type: string, description: The topic whose configs change.}
+        cluster: {type: string, description: The cluster of target_topic.}
+        changes: {type: array, items: {$ref: '#/components/schemas/SyncChange'}, description: 'They are held in a dry run. Otherwise they are applied, or have the reason why they are not.'}
+        records: {type: integer, description: The number of offsets that the topic has now.}
+        expired_records: {type: integer, description: The number of offsets that are older than the new retention.ms.}
+        effects: {type: array, items: {type: string}, description: The ways in which the topic would delete records.}
+        warning: {type: string, description: 'Why the topic may have records that the source never had, or empty.'}
     SyncState:
       type: object
       required: [enabled, error]
@@ -1342,7 +1389,7 @@ components:
         name: {type: string, description: 'The config key, * for all configs of the topic, or the ACL as text.'}
         current: {type: string, description: The value of the config on the target.}
         desired: {type: string, description: The value that the config should have.}
-        status: {type: string, enum: [pending, waiting, withheld, held, skipped, blocked], description: The next round applies a pending change if sync is enabled. A held change would let the topic delete records earlier. A blocked change needs an operator.}
+        status: {type: string, enum: [pending, waiting, withheld, held, skipped, blocked, applied], description: The next round applies a pending change if sync is enabled. A held change would let the topic delete records earlier. A blocked change needs an operator.}
         reason: {type: string, description: Why the change is not pending.}
     SubjectList:
       type: object

@@ -188,8 +188,8 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		deps.Cutovers = fakeCutovers(admin)
 		deps.Gaps = fakeCutovers(admin)
 		deps.Gateways = fakeCutovers(admin)
-		if admin.err == nil {
-			deps.SyncPlanner = fakeSyncPlanner{}
+		if !errors.Is(admin.err, route.ErrExists) {
+			deps.SyncPlanner = fakeSyncPlanner{err: admin.err}
 		}
 	} else {
 		deps.Worker = fakeWorker{commits: new(0), mirror: h.mirror}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 
@@ -21,12 +22,23 @@ func syncPlanOperations() []operation {
 			timeout: SyncPlanTimeout,
 			handler: respondsJSON(http.StatusOK, changeLister().parsePage, newSyncPlanReader, syncPlanReader.get),
 		},
+		{
+			pattern:  "POST /api/v1/sync/apply",
+			scope:    scopeAdmin,
+			access:   accessOperator,
+			isDryRun: isSyncApplyDryRun,
+			pool:     poolScans,
+			timeout:  SyncPlanTimeout,
+			handler:  respondsJSON(http.StatusOK, parseSyncApply, newSyncPlanReader, syncPlanReader.apply),
+		},
 	}
 }
 
-// SyncPlanner compares the topic configs and the ACLs of both clusters. *metasync.Syncer implements it.
+// SyncPlanner compares the topic configs and the ACLs of both clusters, and applies held changes. *metasync.Syncer
+// implements it.
 type SyncPlanner interface {
 	Plan(ctx context.Context) metasync.Plan
+	ApplyHeld(ctx context.Context, req metasync.ApplyRequest) (metasync.HeldTopics, error)
 }
 
 // SyncPlanTimeout limits how long the server reads the clusters for one plan.
@@ -52,7 +64,9 @@ func changeLister() lister[metasync.Change] {
 	}
 }
 
-// syncPlanReader serves the plan of config sync and ACL sync.
+var errNoSync = fmt.Errorf("%w: config sync and ACL sync need a controller with a YAML configuration file", route.ErrUnsupported)
+
+// syncPlanReader serves the plan of config sync and ACL sync, and its held changes.
 type syncPlanReader struct {
 	planner SyncPlanner // may be nil
 }
@@ -64,10 +78,30 @@ func newSyncPlanReader(ex *exchange) syncPlanReader {
 // get reads both clusters for every request. An unreachable cluster is described in the response.
 func (h syncPlanReader) get(ctx context.Context, wanted page) (SyncPlan, error) {
 	if h.planner == nil {
-		return SyncPlan{}, fmt.Errorf("%w: config sync and ACL sync need a controller with a YAML configuration file",
-			route.ErrUnsupported)
+		return SyncPlan{}, errNoSync
 	}
 	plan := h.planner.Plan(ctx)
 	changes, err := changeLister().list(plan.Changes, wanted)
 	return SyncPlan{List: changes, Configs: plan.Configs, ACLs: plan.ACLs}, err
+}
+
+func isSyncApplyDryRun(body io.Reader) bool {
+	var req metasync.ApplyRequest
+	err := decode(body, &req)
+	return err == nil && req.DryRun
+}
+
+func parseSyncApply(p *parser) metasync.ApplyRequest {
+	body := jsonBody[metasync.ApplyRequest](p)
+	if !p.failed() && len(body.Topics) == 0 {
+		p.check(&route.InvalidError{Key: "topics", Value: "[]", Reason: "must name at least one topic"})
+	}
+	return body
+}
+
+func (h syncPlanReader) apply(ctx context.Context, req metasync.ApplyRequest) (metasync.HeldTopics, error) {
+	if h.planner == nil {
+		return metasync.HeldTopics{}, errNoSync
+	}
+	return h.planner.ApplyHeld(ctx, req)
 }

@@ -86,6 +86,12 @@ causeway schemas list:
   examples: |
     causeway schemas list
     causeway schemas list --state conflict
+causeway sync apply:
+  text: |
+    Config sync holds a change that lets a target topic delete records earlier, such as a shorter retention. This command
+    shows what the held changes would delete now, and applies them after a confirmation. It applies nothing if they have
+    changed in the meantime. It also applies the changes that a cutover has left held, on the cluster that is active now.
+  examples: causeway sync apply orders --dry-run
 causeway sync plan:
   text: The command changes nothing, and also works if sync is disabled.
   examples: causeway sync plan

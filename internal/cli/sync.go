@@ -20,7 +20,7 @@ import (
 )
 
 func newSync() *cobra.Command {
-	return group("sync", "Show what topic config sync and ACL sync change", newSyncPlan())
+	return group("sync", "Show what config sync and ACL sync change, and apply held changes", newSyncPlan(), newSyncApply())
 }
 
 func newSyncPlan() *cobra.Command {

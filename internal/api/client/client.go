@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/schemasync"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
@@ -305,6 +306,12 @@ func (c *Client) GapRecords(ctx context.Context, g gaps.Gap, each func(boundary.
 		}
 		g.From = page.Next
 	}
+}
+
+// ApplyHeld lists the held config changes of some topics, or applies them.
+func (c *Client) ApplyHeld(ctx context.Context, req metasync.ApplyRequest) (held metasync.HeldTopics, err error) {
+	err = c.Waiting(api.SyncPlanTimeout).Send(ctx, http.MethodPost, "/api/v1/sync/apply", req, &held)
+	return held, err
 }
 
 // Subjects returns the state of schema sync, with all subjects that the query selects.

@@ -157,6 +157,7 @@ func (c *Controller) newConfigSync() *metasync.Syncer {
 		Topics:       c.topics.Copied,
 		MirroredBack: func(target string) bool { return c.cutovers.MirroredBack(target) },
 		MayMirror:    c.neighbors.MayMirror,
+		Promoted:     c.promotedTopics,
 		OwnRecords: func(ctx context.Context, sources []string) (map[string]string, error) {
 			return c.cutovers.OwnRecords(ctx, sources)
 		},

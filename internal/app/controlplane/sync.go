@@ -36,6 +36,17 @@ func metaSyncConfig(f *config.Route, rules func(topic string) map[string]string)
 	}
 }
 
+// promotedTopics implements metasync.Deps.Promoted. It omits the topics that the configuration does not allow.
+func (c *Controller) promotedTopics(ctx context.Context) (topics []metasync.Topic, err error) {
+	promotions, err := c.cutovers.DescribePromotions(ctx)
+	for i := range promotions {
+		if p := &promotions[i]; c.Permit(p.Topic, p.TargetTopic) == nil {
+			topics = append(topics, metasync.Topic{Source: p.Topic, Target: p.TargetTopic})
+		}
+	}
+	return topics, err
+}
+
 // configSyncJob runs config sync and ACL sync, except after a cutover has ended the direction.
 type configSyncJob struct {
 	configs  *metasync.Syncer

@@ -2,6 +2,7 @@ package ui_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -29,4 +30,8 @@ func (fakeSyncPlanner) Plan(context.Context) metasync.Plan {
 		acl("ALLOW User:billing READ on TOPIC topic-0004", metasync.Waiting, "partition topic-0004-0 has not started yet, or is being padded"),
 		acl("ALLOW User:shop WRITE on TOPIC prefix topic-", metasync.Withheld, "only the mirror may change the target topic while it is mirrored"),
 	}}
+}
+
+func (fakeSyncPlanner) ApplyHeld(context.Context, metasync.ApplyRequest) (metasync.HeldTopics, error) {
+	return metasync.HeldTopics{}, errors.New("the web UI applies no held change")
 }

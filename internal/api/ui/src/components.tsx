@@ -34,6 +34,7 @@ const symbols: Record<string, string> = {
   pending: "→",
   waiting: "…",
   withheld: "‖",
+  held: "‖",
   degraded: "!",
   warning: "!",
   suspended: "!",

@@ -98,11 +98,12 @@ function Changes({ plan, paged }: { plan: Plan; paged: boolean }): JSX.Element {
         </thead>
         <tbody>
           {plan.items.map((c) => (
-            <tr key={`${c.topic} ${c.name} ${c.action}`}>
+            <tr key={`${c.topic} ${c.name} ${c.action} ${c.desired}`}>
               <th scope="row">{c.kind === "acls" ? "ACL" : "Topic " + c.topic}</th>
               <td data-label="Change">{describe(c)}</td>
               <td data-label="Status">
                 <Badge state={c.status} /> {c.status === "blocked" && <RunbookLink entry="sync_failed" />}
+                {c.status === "held" && <RunbookLink entry="config_held" />}
                 {!shared.has(explanation(c)) && <small class="reason">{reason(c)}</small>}
               </td>
             </tr>

@@ -1,0 +1,105 @@
+package cutover
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kit/testkit"
+)
+
+const week, day = "retention.ms=604800000", "retention.ms=86400000"
+
+// runWithShorterRetention lowers the retention of a mirrored topic after meanwhile, and waits until the change is held.
+func (w *world) runWithShorterRetention(section string, meanwhile func(*process)) *process {
+	w.a.createWith("orders", week)
+	w.a.produce("orders", 3)
+	w.syncConfigs(section)
+	p := w.run()
+	p.caughtUp()
+	meanwhile(p)
+	w.a.alter("orders", "retention.ms", "86400000")
+	p.awaitCondition(status.ConfigHeld, true)
+	return p
+}
+
+func (p *process) awaitHeldBecause(reason string) {
+	p.t.Helper()
+	testkit.AwaitTrue(p.t, func() bool { return strings.Contains(string(p.succeed("sync", "plan")), reason) }, reason)
+}
+
+func TestLastingShorterRetentionNeedsNoOperator(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		p := w.runWithShorterRetention("deletion_delay: 20s", func(*process) {})
+		heldAt := time.Now()
+		p.awaitReadiness(status.Ready)
+		p.Kill()
+		w.a.produce("orders", 3)
+		p = w.run()
+		w.b.awaitConfigs("orders", day)
+		require.Greater(t, time.Since(heldAt), 15*time.Second)
+		p.awaitCondition(status.ConfigHeld, false)
+		p.awaitReadiness(status.Ready)
+	})
+}
+
+func TestRecordsThatTheSourceNeverHadKeepAChangeHeld(t *testing.T) {
+	for reason, meanwhile := range map[string]func(*world, *process){
+		"foreign gap": func(w *world, _ *process) { w.b.produce("orders", 2) },
+		"earlier source topic": func(w *world, p *process) {
+			_, err := w.a.Admin.DeleteTopic(w.t.Context(), "orders")
+			require.NoError(w.t, err)
+			w.a.createWith("orders", week)
+			w.a.produce("orders", 1)
+			p.awaitEvent(events.TopicRecreated)
+			p.caughtUp()
+		},
+	} {
+		t.Run(reason, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				p := w.runWithShorterRetention("deletion_delay: 0s", func(p *process) { meanwhile(w, p) })
+				p.awaitHeldBecause(reason)
+				require.Contains(t, string(p.succeed("sync", "apply", "orders", "--dry-run")), reason)
+				require.NoError(t, w.b.checkConfigs("orders", week))
+
+				p.succeed("sync", "apply", "orders", "--yes")
+				require.NoError(t, w.b.checkConfigs("orders", day))
+			})
+		})
+	}
+}
+
+func TestOperatorAppliesAChangeThatACutoverHasLeftHeld(t *testing.T) {
+	for name, move := range map[string]func(*process) cutover.Plan{
+		"failover":          (*process).failOverEarly,
+		"promote --reverse": (*process).promoteAndReverse,
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				p := w.runWithShorterRetention("", func(*process) {})
+				var remedies string
+				for _, warning := range move(p).Warnings {
+					require.NotEqual(t, status.ConfigDiffers, warning.Code)
+					remedies += warning.Remedy
+				}
+				require.Contains(t, remedies, "`causeway sync apply orders")
+
+				require.NotZero(t, p.command("sync", "apply", "orders").Code, "the command needs a confirmation")
+				require.NotZero(t, p.command("sync", "apply", "orders", "nosuch", "--yes").Code)
+				require.NoError(t, w.b.checkConfigs("orders", week))
+
+				shown := p.succeed("sync", "apply", "orders", "--yes")
+				require.Contains(t, string(shown), "0 of 3 records")
+				t.Log(string(shown))
+				require.NoError(t, w.b.checkConfigs("orders", day))
+				require.NoError(t, w.a.checkConfigs("orders", day))
+				p.awaitCondition(status.ConfigDiffers, false)
+			})
+		})
+	}
+}
