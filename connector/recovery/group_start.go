@@ -48,10 +48,10 @@ func (r *Resolver) readStartGroup(ctx context.Context) (groups.Position, error) 
 	return cache.position, wrap("source: route.start", cache.err)
 }
 
-// errGroupActive and errGroupAhead are reasons why a partition waits with Config.StartGroup.
+// errGroupActive and errOpenTransaction are reasons why a partition does not yet continue the copy of another mirror.
 var (
-	errGroupActive = errors.New("waiting until the previous mirror has stopped")
-	errGroupAhead  = errors.New("waiting for an open transaction on the source to end")
+	errGroupActive     = errors.New("waiting until the previous mirror has stopped")
+	errOpenTransaction = errors.New("waiting for an open transaction on the source to end")
 )
 
 // startAtGroup moves the start offsets of new partitions to the committed offsets of Config.StartGroup. It halts the
@@ -133,7 +133,7 @@ func (a *attempt) useCommitted(p *newPartition, all groups.Offsets, log wire.Log
 			"the source has lost records, or the offset belongs to another cluster", committed.Offset, log.End))
 	case committed.Offset > log.LastStable && a.cfg.ReadCommitted: // the earlier mirror has used read_uncommitted
 		a.exclude(p.Source, fmt.Errorf("%w: it starts at offset %d, before the committed offset %d of group %q",
-			errGroupAhead, log.LastStable, committed.Offset, a.cfg.StartGroup))
+			errOpenTransaction, log.LastStable, committed.Offset, a.cfg.StartGroup))
 	default:
 		p.start = committed.Offset
 		p.skips = committed.Offset > 0

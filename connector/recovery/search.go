@@ -158,7 +158,8 @@ const (
 type targetSearcher struct {
 	route    string // the name of the route, for error messages
 	from, to route.Partition
-	source   *logscan.Source
+	// source has the route's isolation level. uncommitted also has the records of aborted and open transactions.
+	source, uncommitted *logscan.Source
 	// target and committed are two views of the target log. target includes the records after an open transaction.
 	// committed ends at the last stable offset and omits aborted records; it is searched for the records of another
 	// mirroring tool, which may have used transactions.
@@ -221,6 +222,13 @@ func (a *attempt) newSearcher(ctx context.Context, source route.Partition) (*tar
 	if searcher.source, err = a.openSource(ctx, source); err != nil {
 		return nil, err
 	}
+	searcher.uncommitted = searcher.source
+	if a.cfg.ReadCommitted {
+		searcher.uncommitted = &logscan.Source{Records: searcher.source.Records}
+		if searcher.uncommitted.Log, err = logscan.Open(ctx, a.deps.Source, source, false); err != nil {
+			return nil, wrap("source", err)
+		}
+	}
 	searcher.committed, err = logscan.Open(ctx, a.deps.Target, searcher.to, true)
 	if err != nil {
 		return searcher, wrap("target", err)
@@ -281,6 +289,17 @@ func (s *targetSearcher) last(ctx context.Context) (result searchResult, err err
 	return result, wrap("target", err)
 }
 
+// originalsOf returns the source records among which the original of the target's last record may be.
+//
+// MirrorMaker and uReplicator copy aborted records by default. Among the committed records, such a copy has no original. Worse,
+// it can equal a record of the transaction's retry, and resuming there would skip the records between the two.
+func (s *targetSearcher) originalsOf(last searchResult) *logscan.Source {
+	if last.ours {
+		return s.source
+	}
+	return s.uncommitted
+}
+
 // evidence searches the target for records that this route wrote. The lineage record that lists the route's producer IDs
 // can expire or be unreadable, and the route may have been renamed. If byContent is true, the function therefore also
 // searches the source for the target's last record. A match counts as evidence of an earlier copy.
@@ -316,7 +335,7 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 	if !result.tail.IdentifiedByTimestamp() {
 		limit = contentSearchBytes
 	}
-	match, err := s.source.Locate(ctx, result.tail, limit)
+	match, err := s.originalsOf(result).Locate(ctx, result.tail, limit)
 	if err != nil {
 		return result, fmt.Errorf("source: %w", err)
 	}
@@ -346,13 +365,14 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 	}
 
 	// If retention has emptied both logs of an idle partition, there is nothing to match and only one place to resume.
-	if s.target.End == 0 || s.target.Start == s.target.End && s.source.Start == s.source.End {
+	emptySource := s.source.Start == s.uncommitted.End
+	if s.target.End == 0 || s.target.Start == s.target.End && emptySource {
 		result.resume = s.source.Start
 		return result, nil
 	}
 	// The same is true if only the source has deleted all of its records. A source that never had a record is not the
 	// original of the target's records.
-	result.unconfirmed = s.source.Start == s.source.End && s.source.End > 0
+	result.unconfirmed = emptySource && s.source.End > 0
 	if result.unconfirmed {
 		result.resume = s.source.End
 		if result.tail.Found {
@@ -365,7 +385,7 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 			s.target.End)
 	}
 
-	match, err := s.source.Locate(ctx, result.tail, logscan.Unlimited)
+	match, err := s.originalsOf(result).Locate(ctx, result.tail, logscan.Unlimited)
 	switch {
 	case err != nil:
 		return result, fmt.Errorf("source: %w", err)
@@ -382,6 +402,9 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 		return result, noMatch("the match is ambiguous: the records at source offset %d and target offset %d are equal, "+
 			"but the records before them differ",
 			match.After-1, result.tail.Offset)
+	case match.After > s.source.End:
+		return result, fmt.Errorf("%w: it starts at offset %d, before the end of the copy at offset %d",
+			errOpenTransaction, s.source.End, match.After)
 	}
 
 	result.resume = match.After

@@ -117,7 +117,7 @@ func (c comparison) inPartition(ctx context.Context, from route.Partition, tail 
 	if err != nil {
 		return false, err
 	}
-	log, err := logscan.Open(ctx, c.Source.Control, from, c.ReadCommitted)
+	log, err := logscan.Open(ctx, c.Source.Control, from, false) // another mirror may have copied aborted records
 	if err != nil {
 		return false, err
 	}

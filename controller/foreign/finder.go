@@ -39,7 +39,6 @@ type Finder struct {
 	Source, Target *clients.Set
 	Mapping        func(topic string) (Mapped, error)
 	Start          string // route.start
-	ReadCommitted  bool
 	DropsLoops     bool
 	// Copied returns those of the source topics that the state shows as copied. The argument maps source topics to target
 	// topics. Copied may be nil.

@@ -19,11 +19,10 @@ const comparisonBudget = 5 * time.Second
 // ForeignFinder returns a finder of the target topics that have another owner. It reads no stored state.
 func ForeignFinder(cfg *config.Route, mapping *handler.Handler, source, target *clients.Set) *foreign.Finder {
 	return &foreign.Finder{
-		Source:        source,
-		Target:        target,
-		Start:         cfg.Start,
-		ReadCommitted: cfg.Isolation != "read_uncommitted",
-		DropsLoops:    cfg.Loops == config.LoopsDrop,
+		Source:     source,
+		Target:     target,
+		Start:      cfg.Start,
+		DropsLoops: cfg.Loops == config.LoopsDrop,
 		Mapping: func(name string) (foreign.Mapped, error) {
 			topic, err := mapping.Topic(name)
 			if err != nil {

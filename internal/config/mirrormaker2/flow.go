@@ -127,11 +127,11 @@ func (f flow) route(source, target string) route {
 		Start:  "target",
 		Topics: f.topics(source),
 	}
-	isolation := f.consumer("read_uncommitted", "isolation.level")
+	isolation := f.consumer("read_committed", "isolation.level")
 	converted.Isolation = strings.ToLower(isolation.value)
 	if !isolation.set {
-		f.note(Difference, "isolation.level", "the default of MirrorMaker 2 also copies aborted transactions, and is kept; "+
-			"change isolation to read_committed after the switch")
+		f.note(Difference, "isolation.level", "aborted transactions are no longer copied; "+
+			"set isolation to read_uncommitted for the default of MirrorMaker 2")
 	}
 	if reset := f.consumer("earliest", "auto.offset.reset"); !strings.EqualFold(reset.value, "earliest") {
 		f.note(Difference, reset.key, "a partition whose target has never received a record is copied from its log start offset; "+

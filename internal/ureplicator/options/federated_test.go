@@ -39,7 +39,7 @@ secure.kafka.cluster.servers.b=b:9093
 	source, target := ab.Source, ab.Target
 	require.Equal(t, []any{[]string{"a:9092"}, "reader", false}, []any{source.Bootstrap, source.ClientID, source.TLS.On()})
 	require.Equal(t, []any{[]string{"b:9093"}, "writer", true}, []any{target.Bootstrap, target.ClientID, target.TLS.On()})
-	require.Equal(t, []string{"latest", "read_uncommitted", mapping}, []string{ab.Start, ab.Isolation, ab.Topics.MappingFile})
+	require.Equal(t, []string{"latest", "read_committed", mapping}, []string{ab.Start, ab.Isolation, ab.Topics.MappingFile})
 
 	native, err := fileOf(route.Spec{Name: "native", Source: "a", Target: "b", Topics: []string{"x"}, Rename: "a.{topic}"})
 	require.NoError(t, err)

@@ -96,7 +96,7 @@ func consumerKeys() []option {
 	return []option{
 		key("zookeeper.connect", ""), key("commit.zookeeper.connect", ""), key("group.id", "ureplicator"),
 		key("auto.offset.reset", "latest"),
-		key("isolation.level", connector.ReadUncommitted), key("num.consumer.fetchers", "3"),
+		key("isolation.level", connector.ReadCommitted), key("num.consumer.fetchers", "3"),
 		key("consumer.num.of.messages.rate", "0"),
 		key("enable.auto.commit", "false"), key("queued.max.message.chunks", "5"), key("refresh.backoff.ms", "200"),
 		key("poll.timeout.ms", "100"),

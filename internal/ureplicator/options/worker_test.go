@@ -92,7 +92,7 @@ func TestLegacyDefaultsApply(t *testing.T) {
 	require.Equal(t, "testMirrorMaker", s.File.Coordination.Cluster)
 	require.Equal(t, "ureplicator", s.File.SectionRoute().Group())
 	require.Equal(t, "latest", s.File.Route.Start)
-	require.Equal(t, "read_uncommitted", s.File.Route.Isolation)
+	require.Equal(t, "read_committed", s.File.Route.Isolation)
 	require.Equal(t, []int{3, 2}, []int{s.File.Worker.Fetchers, s.File.Worker.Streams})
 	require.Equal(t, time.Minute, s.File.Worker.CommitInterval.Duration())
 	require.True(t, s.File.Compat.NoServer, "without worker_port there is no REST")

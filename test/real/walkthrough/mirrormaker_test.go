@@ -97,6 +97,8 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.bills", 500)
 	mm2.Signal(syscall.SIGTERM)
 	mm2.AwaitExit()
+	const verify = "causeway verify --config causeway.yaml"
+	s.Replace(verify, verify+" --from "+time.Now().Format(time.RFC3339Nano))
 	require.Equal(t, map[int32]int64{0: 29}, kafkatest.MirrorMakerOffsets(t, target.Bootstrap(), "mm2-offsets.sjc1.internal")["payments.eu"])
 	copied := mirroredTopics(t, target)
 	writeEqual(20)
@@ -115,10 +117,11 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 	s.awaitReady()
 	require.Empty(t, s.Unused(), "commands that no test runs")
 
-	for topic, n := range map[string]int{"bills": 6100, "payments.txn": 200, "payments.eu": 50} {
+	for topic, n := range map[string]int{"bills": 6100, "payments.eu": 50} {
 		require.EqualValues(t, n, target.RecordCount(t, "sjc1."+topic), topic)
 		require.Equal(t, uncommitted(t, source, topic, n), uncommitted(t, target, "sjc1."+topic, n), topic)
 	}
+	require.EqualValues(t, 100+50, target.RecordCount(t, "sjc1.payments.txn"), "only MirrorMaker 2 has copied aborted records")
 	require.Equal(t, copied, mirroredTopics(t, target), "Causeway must select the same topics as MirrorMaker 2")
 }
 

@@ -263,6 +263,64 @@ func TestStartAtGroupInsideATransaction(t *testing.T) {
 		})
 }
 
+// MirrorMaker 2 and uReplicator read uncommitted records by default, so their copy can end inside a transaction.
+func TestStartTargetInsideATransaction(t *testing.T) {
+	type row struct {
+		outcome     kgo.TransactionEndTry
+		endsAtStart bool
+		want        []string
+	}
+	simulateEach(t, map[string]row{
+		"aborted":       {kgo.TryAbort, true, []string{"first", "copied", "later"}},
+		"open, aborts":  {kgo.TryAbort, false, []string{"first", "copied", "later"}},
+		"open, commits": {kgo.TryCommit, false, []string{"first", "copied", "not copied", "later"}},
+	}, func(t *testing.T, d *deployment, row row) {
+		d.a.create("orders")
+		d.b.create("orders")
+		d.a.Produce("orders", "first")
+		end := d.a.Begin("orders", "copied", "not copied")
+		reader := d.a.Connect(kgo.ConsumeTopics("orders"))
+		var read []*kgo.Record
+		for len(read) < 2 {
+			read = append(read, reader.PollFetches(t.Context()).Records()...)
+		}
+		reader.Close()
+		d.copyAsOldMirror(0, read[:2]...)
+
+		if row.endsAtStart {
+			end(row.outcome)
+		}
+		d.start(atTarget)
+		if !row.endsAtStart {
+			d.awaitOutput("waiting for an open transaction", "status --details")
+			end(row.outcome)
+		}
+		d.a.Produce("orders", "later")
+		d.b.AwaitValues("orders", row.want)
+	})
+}
+
+// The checkpoint is then beyond the last stable offset, as the committed offset of uReplicator can be.
+func TestChangeToReadCommittedInsideATransaction(t *testing.T) {
+	simulate(t, func(_ *testing.T, d *deployment) {
+		d.useStateDir()
+		d.a.create("orders")
+		end := d.a.Begin("orders", "copied")
+		d.start("--topics orders --isolation read_uncommitted")
+		d.b.AwaitValues("orders", []string{"copied"})
+		d.Stop()
+
+		d.a.Produce("orders", "held back")
+		d.start("--topics orders").awaitProbe("/readyz")
+		testkit.Sleep(d.t.Context(), 20*time.Second)
+		end(kgo.TryAbort)
+		d.a.Begin("orders", "aborted")(kgo.TryAbort)
+		d.a.Produce("orders", "later")
+		d.b.AwaitValues("orders", []string{"copied", "held back", "later"})
+		d.run("wait")
+	})
+}
+
 func TestStartAtGroupDoesNotRepeatTheCopyAfterTheStateIsLost(t *testing.T) {
 	simulate(t, func(_ *testing.T, d *deployment) {
 		d.mirroredBefore("orders", 0, 1)

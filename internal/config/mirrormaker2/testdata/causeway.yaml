@@ -17,7 +17,7 @@
 #   emit.checkpoints.enabled: Causeway writes no checkpoints topic, so RemoteClusterUtils no longer translates offsets
 #   groups.exclude: the groups of sink connectors are synced too; if they stay at their site, add connect-.* to sync.groups.exclude
 #   sync.topic.acls.enabled: is on, and Causeway also copies the ACLs of consumer groups; set sync.acls.enabled to false if a cluster has no authorizer
-#   isolation.level: the default of MirrorMaker 2 also copies aborted transactions, and is kept; change isolation to read_committed after the switch
+#   isolation.level: aborted transactions are no longer copied; set isolation to read_uncommitted for the default of MirrorMaker 2
 #   emit.checkpoints.enabled: Causeway writes no checkpoints topic, so RemoteClusterUtils no longer translates offsets; set sync.groups.include if consumers must be able to fail over
 #   dca1.producer.compression.type: batches keep the compression of the source; target_codecs selects other codecs
 #   errors.tolerance: has no equivalent, or MirrorMaker 2 ignores it too
@@ -91,7 +91,7 @@ routes:
     source: dca1
     target: sjc1
     start: target
-    isolation: read_uncommitted
+    isolation: read_committed
     topics:
       include:
         - orders

@@ -8,7 +8,7 @@
 #   standby/spec.rack: is not converted; charts/causeway/values.yaml lists the values of the chart
 #   standby/spec.mirrors[0].sourceConnector.config.replication.policy.class: MirrorMaker 2 still adds the source alias to topics whose names end with heartbeats; if your applications have such a topic, give it that name in topics.rules
 #   topics.exclude: topics that end with -internal or .internal are excluded, as in Kafka 3; if you run MirrorMaker 2 of Kafka 4, replace that pattern with mm2.*\.internal and .*\.checkpoints\.internal
-#   isolation.level: the default of MirrorMaker 2 also copies aborted transactions, and is kept; change isolation to read_committed after the switch
+#   isolation.level: aborted transactions are no longer copied; set isolation to read_uncommitted for the default of MirrorMaker 2
 #   sync.topic.configs.enabled: is on, and Causeway syncs retention, compaction, compression and max.message.bytes; list other configs in sync.configs.include
 #   standby/spec.mirrors[0].checkpointConnector: Causeway writes no checkpoints topic, so RemoteClusterUtils no longer translates offsets
 #   sync.topic.acls.enabled: is on, and Causeway also copies the ACLs of consumer groups; set sync.acls.enabled to false if a cluster has no authorizer
@@ -74,7 +74,7 @@ config:
       source: sjc1
       target: dca1
       start: target
-      isolation: read_uncommitted
+      isolation: read_committed
       topics:
         include:
           - orders|payments\..*
@@ -100,7 +100,7 @@ config:
       source: cloud
       target: dca1
       start: target
-      isolation: read_uncommitted
+      isolation: read_committed
       topics:
         include:
           - clicks
@@ -113,7 +113,7 @@ config:
       source: edge
       target: dca1
       start: target
-      isolation: read_uncommitted
+      isolation: read_committed
       topics:
         include:
           - sensors
@@ -126,7 +126,7 @@ config:
       source: partner
       target: dca1
       start: target
-      isolation: read_uncommitted
+      isolation: read_committed
       topics:
         include:
           - prices

@@ -76,7 +76,7 @@ metadata:
       log:
         format: json
       routes:
-      - isolation: read_uncommitted
+      - isolation: read_committed
         name: sjc1-dca1
         source: sjc1
         start: target
@@ -105,7 +105,7 @@ metadata:
           - orders|payments\..*
           rename: '{topic}'
           replication_factor: 0
-      - isolation: read_uncommitted
+      - isolation: read_committed
         name: cloud-dca1
         source: cloud
         start: target
@@ -121,7 +121,7 @@ metadata:
           - clicks
           rename: '{source}.{topic}'
           replication_factor: 2
-      - isolation: read_uncommitted
+      - isolation: read_committed
         name: edge-dca1
         source: edge
         start: target
@@ -137,7 +137,7 @@ metadata:
           - sensors
           rename: '{source}.{topic}'
           replication_factor: 2
-      - isolation: read_uncommitted
+      - isolation: read_committed
         name: partner-dca1
         source: partner
         start: target
@@ -364,7 +364,7 @@ spec:
           log:
             format: json
           routes:
-          - isolation: read_uncommitted
+          - isolation: read_committed
             name: sjc1-dca1
             source: sjc1
             start: target
@@ -393,7 +393,7 @@ spec:
               - orders|payments\..*
               rename: '{topic}'
               replication_factor: 0
-          - isolation: read_uncommitted
+          - isolation: read_committed
             name: cloud-dca1
             source: cloud
             start: target
@@ -409,7 +409,7 @@ spec:
               - clicks
               rename: '{source}.{topic}'
               replication_factor: 2
-          - isolation: read_uncommitted
+          - isolation: read_committed
             name: edge-dca1
             source: edge
             start: target
@@ -425,7 +425,7 @@ spec:
               - sensors
               rename: '{source}.{topic}'
               replication_factor: 2
-          - isolation: read_uncommitted
+          - isolation: read_committed
             name: partner-dca1
             source: partner
             start: target
@@ -699,7 +699,7 @@ metadata:
       log:
         format: json
       routes:
-      - isolation: read_uncommitted
+      - isolation: read_committed
         name: sjc1-dca1
         source: sjc1
         start: target
@@ -728,7 +728,7 @@ metadata:
           - orders|payments\..*
           rename: '{topic}'
           replication_factor: 0
-      - isolation: read_uncommitted
+      - isolation: read_committed
         name: cloud-dca1
         source: cloud
         start: target
@@ -744,7 +744,7 @@ metadata:
           - clicks
           rename: '{source}.{topic}'
           replication_factor: 2
-      - isolation: read_uncommitted
+      - isolation: read_committed
         name: edge-dca1
         source: edge
         start: target
@@ -760,7 +760,7 @@ metadata:
           - sensors
           rename: '{source}.{topic}'
           replication_factor: 2
-      - isolation: read_uncommitted
+      - isolation: read_committed
         name: partner-dca1
         source: partner
         start: target
