@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -101,7 +102,7 @@ func (r *Status) commonFacts(outage bool) commonFacts {
 	stateThrottled, found := status.Find(offsets.Conditions(r.store), status.Throttled)
 	return commonFacts{
 		outage:         outage,
-		sourceDown:     status.Has(r.source.Status().Conditions, status.SourceUnreachable),
+		sourceDown:     status.HasAny(r.source.Status().Conditions, status.Code.CutsOffSource),
 		brokerDown:     r.fetchers.Reachable() != nil,
 		fetchFailures:  r.fetchers.Failures(),
 		throttled:      cmp.Or(r.source.Data.ThrottleReason(), r.target.Data.ThrottleReason(), stateThrottled.Message),
@@ -198,10 +199,18 @@ func copyingOrStarting(report *status.Partition) bool {
 // of partitions. The client sets report the outage of a whole cluster.
 func (r *Status) BrokerConditions() (all []status.Condition) {
 	if e, down := errors.AsType[*fetcher.UnreachableError](r.fetchers.Reachable()); down && r.lasting(e.Since) {
-		all = append(all, status.SourceBrokerUnreachable.OfRoute(e.Error()).From(e.Since))
+		code := status.SourceBrokerUnreachable
+		if errclass.Rejected(e) {
+			code = status.SourceBrokerAuthenticationFailed
+		}
+		all = append(all, code.OfRoute(e.Error()).From(e.Since))
 	}
 	if since, err := r.producer.Reachable(); err != nil && r.lasting(since) {
-		all = append(all, status.TargetBrokerUnreachable.OfRoute(err.Error()).From(since))
+		code := status.TargetBrokerUnreachable
+		if errclass.Rejected(err) {
+			code = status.TargetBrokerAuthenticationFailed
+		}
+		all = append(all, code.OfRoute(err.Error()).From(since))
 	}
 	return all
 }

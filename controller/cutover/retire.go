@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -90,7 +91,9 @@ func (r *retirer) previewRetire(ctx context.Context, try *attempt) error {
 // arriving. A group without members counts if only the source has it and the topic is mirrored back, because it may be a
 // periodic job.
 func (r *retirer) remainingReaders(ctx context.Context, try *attempt) (found finding.Set) {
-	if try.observed.Source.Err != nil {
+	if err := try.observed.Source.Err; errclass.Rejected(err) {
+		return unknownGroups(finding.Of(status.GroupKeepsRunning), err)
+	} else if err != nil {
 		return nil
 	}
 	source, target := r.tools.rebuildClusters(false)
@@ -116,7 +119,7 @@ func (r *retirer) remainingReaders(ctx context.Context, try *attempt) (found fin
 // checkWithoutOpposite decides whether topics that were failed back may be retired without the opposite direction. Only
 // that direction knows whether they have moved again, so the client must retry while it may just be electing a leader.
 func (r *retirer) checkWithoutOpposite(try *attempt, exists bool) error {
-	mayRespond := try.observed.Source.Err == nil && (exists || r.topology.Reverse().Unread)
+	mayRespond := try.observed.SourceAnswers() && (exists || r.topology.Reverse().Unread)
 	if mayRespond && !try.accepts(status.ActiveClusterUnknown) {
 		return fmt.Errorf("%w: this process does not lead the direction from %s to %s; "+
 			"if this lasts and the clients use %[2]s, add `--accept %[4]s`",

@@ -290,7 +290,7 @@ func (w *ForeignWatcher) incompletePartitions() []route.Partition {
 func (w *ForeignWatcher) setFailures(observed *observe.Observation, failed map[route.Partition]error, tolerance time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if observed.Status.Route.Unreachable == "" { // during an outage, the search skips the partitions
+	if observed.Status.Route.CutOffFrom() == "" { // during an outage, the search skips the partitions
 		maps.DeleteFunc(w.failures, func(p route.Partition, _ searchFailure) bool {
 			return observed.Selects(p.Topic) && failed[p] == nil
 		})
@@ -463,7 +463,7 @@ func endOfCopies(observed *observe.Observation, part *boundary.CutPartition) (en
 	p := part.Checkpoint.Partition
 	reported := observed.Reported(p)
 	halted := haltedBySource(reported)
-	probed := (halted || reported.State == status.StatePaused) && observed.Status.Route.Unreachable == ""
+	probed := (halted || reported.State == status.StatePaused) && observed.Status.Route.CutOffFrom() == ""
 	sourceUp := reported.State == status.StateMirroring || observed.Source.Of(p).Err == nil || probed
 	if observe.Sending(reported) {
 		return reported.TargetEnd, sourceUp || part.Returned != nil

@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/topicstate"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -123,6 +124,11 @@ func (o *Observation) WithoutSource() *Observation {
 	next := *o
 	next.Source = &logscan.Snapshot{Err: ErrNotRead}
 	return &next
+}
+
+// SourceAnswers reports whether the source is known to be alive, even if it could not be read.
+func (o *Observation) SourceAnswers() bool {
+	return o.Source.Err == nil || errclass.Rejected(o.Source.Err) || o.Status.SourceIsAlive()
 }
 
 // Unread returns the topics that have a partition whose offsets one of the clusters has failed to return.

@@ -188,7 +188,7 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 	}
 
 	clusters := BothClusters
-	if verdict.Route.Unreachable == "source" {
+	if verdict.Route.CutOffFrom() == "source" {
 		clusters = TargetOnly
 	}
 	observed, err := o.Logs(ctx, topics, clusters)

@@ -133,9 +133,9 @@ func (r *Report) silent() bool { return r.Failed && !r.at.IsZero() }
 
 // Outage reports whether the worker cannot reach a cluster, or a broker of the source.
 func (r *Report) Outage() bool {
-	return r.sourceOutage() || status.Has(r.Conditions, status.TargetUnreachable)
+	return r.sourceOutage() || status.HasAny(r.Conditions, status.Code.CutsOffTarget)
 }
 
 func (r *Report) sourceOutage() bool {
-	return status.Has(r.Conditions, status.SourceUnreachable) || status.Has(r.Conditions, status.SourceBrokerUnreachable)
+	return status.HasAny(r.Conditions, status.Code.HindersSource)
 }

@@ -213,7 +213,8 @@ func (c *Context) addSource(s *status.Summary, plan *cutover.Plan, outlook Outlo
 		c.addAdvice(s)
 	}
 	for _, limit := range problemsOf(outlook.Conditions) { // the plan has the limits that concern its topics
-		known := hasFinding(plan.Blockers, limit.Code) || hasFinding(plan.Warnings, limit.Code)
+		known := hasFinding(plan.Blockers, limit.Code) || hasFinding(plan.Warnings, limit.Code) ||
+			limit.Code == status.SourceAuthenticationFailed && reachable >= 0
 		expected := limit.Code == status.FailoverBlocked || down && slices.Contains(expectedInOutage(), limit.Code)
 		if limit.Failover != "" && !known && !expected && !limit.Code.DegradesSource() {
 			limit.label = labelLimit

@@ -24,7 +24,7 @@ func Verdict(verdict *status.Route, c Context) string {
 		if verdict.Unreachable == "target" {
 			name = c.Target
 		}
-		if name == "" {
+		if name == "" || verdict.Unreachable == "" {
 			return "not mirroring: " + cause
 		}
 		return "not mirroring: " + cluster(name) + " is unreachable"
@@ -41,7 +41,7 @@ func Verdict(verdict *status.Route, c Context) string {
 }
 
 func copiesNothing(verdict *status.Route) bool {
-	return verdict.Unreachable != "" && verdict.State == status.StateDegraded
+	return verdict.CutOffFrom() != "" && verdict.State == status.StateDegraded
 }
 
 // OfRoute summarizes the status of one direction of a route.

@@ -105,7 +105,7 @@ func (v *routeView) partitionsOf(current *status.Status, topic string) (status.P
 	} else if hint := selection.NameHint(topic, slices.Compact(names)); hint != "" {
 		message += "; " + hint
 	}
-	if current.Route.State == status.StateStarting || len(names) == 0 && current.Route.Unreachable != "" {
+	if current.Route.State == status.StateStarting || len(names) == 0 && current.Route.CutOffFrom() != "" {
 		message += "; the mirror is still starting: " + current.Route.Reason
 	}
 	return nil, notFoundf("%s", message)

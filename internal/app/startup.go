@@ -57,12 +57,12 @@ func (d *directory) startupObstacle(ctx context.Context) string {
 	return ""
 }
 
-// lostClusters returns the unreachable clusters from which a route has failed over. They may be gone for good, so the
+// lostClusters returns the unusable clusters from which a route has failed over. They may be gone for good, so the
 // routes that write to them must not keep every new pod from becoming ready.
 func (l *listing) lostClusters(ctx context.Context) map[string]bool {
 	lost := map[string]bool{}
 	for _, r := range l.built {
-		if status.Has(r.source.Status().Conditions, status.SourceUnreachable) && r.promoted(ctx) &&
+		if status.HasAny(r.source.Status().Conditions, status.Code.CutsOffSource) && r.promoted(ctx) &&
 			!status.Has(r.server.Status(ctx).Route.Conditions, status.FailedBack) {
 			lost[r.initial.Source.Name] = true
 		}

@@ -85,7 +85,7 @@ func (c *cutoverCommand) hasExportedAllGaps(ctx context.Context, mirror *client.
 // --export-stranded. It also writes no file if the plan is refused before the records are read, because an empty file would
 // claim that no record is stranded. For a rebuilt topic, it exports the unique records instead of the gaps.
 func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Client, plan *cutover.Plan) ([]routed[gaps.Gap], error) {
-	unread := hasFinding(plan.Blockers, status.SourceUnreachable, status.SourceReplaced)
+	unread := hasFinding(plan.Blockers, status.SourceUnreachable, status.SourceAuthenticationFailed, status.SourceReplaced)
 	unread = unread || plan.Kind == cutover.Undo && len(plan.Blockers) > 0 && !plan.Rebuilds()
 	if c.exportFile == "" || len(plan.Topics) == 0 || unread {
 		return nil, nil

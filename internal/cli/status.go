@@ -212,7 +212,7 @@ func verdictRows(out *table, info *api.RouteInfo) {
 	if verdict.Partial {
 		out.row("note", "the view is partial: it covers only the partitions of process "+info.Status.ID)
 	}
-	if verdict.Unreachable != "" && !verdict.FailoverPossible {
+	if verdict.CutOffFrom() != "" && !verdict.FailoverPossible {
 		out.row("failover blockers", joinCodes(verdict.FailoverBlockers))
 	}
 

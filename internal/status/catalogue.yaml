@@ -64,7 +64,8 @@
   records: true
   explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
     target_below_min_isr, partition_not_started, discovery_failed, routes_unknown, topics_unknown, inventory_unknown,
-    schemas_not_compared, nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared]
+    schemas_not_compared, nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared,
+    target_broker_authentication_failed]
   in:
     retire:
       remedy: >-
@@ -80,7 +81,7 @@
   state: degraded
   records: true
   explains: [source_broker_unreachable, source_partition_offline, source_below_min_isr, source_failing, discovery_failed,
-    nothing_mirrored, group_sync_failed, sync_failed]
+    nothing_mirrored, group_sync_failed, sync_failed, source_broker_authentication_failed]
   cases:
     outage: >-
       Restore {source} or the connection to it. No cutover can run while the stored state is unavailable.
@@ -95,6 +96,30 @@
     undo:
       remedy: >-
         An undo compares both logs, so wait until {source} is back.
+- code: target_authentication_failed
+  condition: authentication_failed
+  severity: error
+  summary: "{target} responds, but authentication has failed"
+  remedy: >-
+    Correct the credentials or certificates that the message names; `causeway check` tests them. The mirror
+    reads a corrected password, token or certificate file by itself. Other changes need a restart.
+  state: degraded
+  records: true
+  explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
+    target_below_min_isr, partition_not_started, discovery_failed, routes_unknown, topics_unknown, inventory_unknown,
+    schemas_not_compared, nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared,
+    target_broker_authentication_failed]
+- code: source_authentication_failed
+  condition: authentication_failed
+  severity: error
+  summary: "{source} responds, but authentication has failed"
+  remedy: >-
+    Correct the credentials or certificates that the message names; `causeway check` tests them. The mirror
+    reads a corrected password, token or certificate file by itself. Other changes need a restart.
+  state: degraded
+  records: true
+  explains: [source_broker_unreachable, source_partition_offline, source_below_min_isr, source_failing, discovery_failed,
+    nothing_mirrored, group_sync_failed, sync_failed, source_broker_authentication_failed, partition_not_started]
 - code: state_unavailable
   condition: state_unavailable
   severity: error
@@ -116,6 +141,26 @@
     If `max.message.bytes` of the state topic was lowered, set it to 1048588 with `kafka-configs.sh`. Otherwise undo the
     change that has made the value of the named key too large.
   state: degraded
+- code: target_broker_authentication_failed
+  condition: authentication_failed
+  severity: error
+  grace: true
+  summary: authentication with a broker of {target} has failed
+  remedy: >-
+    Correct the credentials or certificates that the message names; `causeway check` tests them. The mirror
+    reads a corrected password, token or certificate file by itself. Other changes need a restart.
+  state: degraded
+  explains: [target_failing]
+- code: source_broker_authentication_failed
+  condition: authentication_failed
+  severity: error
+  grace: true
+  summary: authentication with a broker of {source} has failed
+  remedy: >-
+    Correct the credentials or certificates that the message names; `causeway check` tests them. The mirror
+    reads a corrected password, token or certificate file by itself. Other changes need a restart.
+  state: degraded
+  explains: [source_failing, transaction_stalled, group_sync_failed, sync_failed]
 - code: source_partition_offline
   condition: cluster_degraded
   severity: error
@@ -126,6 +171,9 @@
     ROUTE`.
   state: degraded
   records: true
+  cases:
+    rejected: >-
+      Grant the ACL, or correct the credentials, that the message names; `causeway check` tests them.
   in:
     cutover:
       summary: partitions are unavailable on {source}
@@ -143,6 +191,9 @@
   remedy: >-
     Repair {target}. Mirroring resumes by itself.
   state: degraded
+  cases:
+    rejected: >-
+      Grant the ACL, or correct the credentials, that the message names; `causeway check` tests them.
   in:
     cutover:
       summary: partitions are unavailable on {target}
@@ -269,7 +320,8 @@
     not moved, run `causeway cutovers undo --route ROUTE`. If the move is final, run `causeway cutovers retire --route
     ROUTE`.
   state: promoted
-  explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
+  explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker,
+    source_authentication_failed, source_broker_authentication_failed]
   cases:
     later_wave: >-
       To copy the new records to {source}, run `causeway failback --route ROUTE` when it is reachable. If the clients of
@@ -1578,6 +1630,10 @@
     reaches {source}, first repair the leader's connection, or stop the leader so that another process leads. In a drill,
     this refusal is expected.
   cases:
+    rejected: >-
+      Applications may still use {source}. Correct the mirror's credentials, certificates or ACLs, and it resumes; `causeway
+      check` tests them. Only if the applications cannot use {source} either, run `causeway failover --to TARGET --accept
+      source_reachable --route ROUTE`.
     degraded: >-
       A planned move could not finish. If {source} cannot be repaired in time, run `causeway failover --to TARGET --accept
       source_reachable --route ROUTE`.
@@ -2195,7 +2251,8 @@
     To make {source} their standby, run `causeway failback --route ROUTE`. If the move is final, run `causeway cutovers
     retire --route ROUTE`.
   state: promoted
-  explains: [promoted, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
+  explains: [promoted, source_unreachable, source_unknown, source_broker_unreachable, no_worker,
+    source_authentication_failed, source_broker_authentication_failed]
 - code: retired
   condition: promoted
   severity: info
@@ -2204,7 +2261,9 @@
     Remove the route when no gateway follows it, and you no longer need its reports.
   state: retired
   explains: [retired, source_unreachable, source_unknown, source_broker_unreachable, no_worker, target_unreachable,
-    target_broker_unreachable, route_paused, certificate_expiring, nothing_mirrored]
+    target_broker_unreachable, route_paused, certificate_expiring, nothing_mirrored,
+    source_authentication_failed, source_broker_authentication_failed, target_authentication_failed,
+    target_broker_authentication_failed]
 - code: failed_back
   condition: promoted
   severity: info
@@ -2212,7 +2271,8 @@
   remedy: >-
     The status of that direction shows whether the topics are replicated.
   state: promoted
-  explains: [failed_back, source_unreachable, source_unknown, source_broker_unreachable, no_worker, nothing_mirrored]
+  explains: [failed_back, source_unreachable, source_unknown, source_broker_unreachable, no_worker, nothing_mirrored,
+    source_authentication_failed, source_broker_authentication_failed]
 - code: worker_view
   condition: status_unknown
   severity: info

@@ -24,6 +24,14 @@ const (
 	WorkerUnresponsive      Code = "worker_unresponsive"
 )
 
+// Brokers that answer, but do not accept the mirror's login or certificate, or whose certificate the mirror does not accept.
+const (
+	TargetAuthenticationFailed       Code = "target_authentication_failed"
+	SourceAuthenticationFailed       Code = "source_authentication_failed"
+	TargetBrokerAuthenticationFailed Code = "target_broker_authentication_failed"
+	SourceBrokerAuthenticationFailed Code = "source_broker_authentication_failed"
+)
+
 // Problems of a state store that is still usable.
 const (
 	StateWriteRejected Code = "state_write_rejected"

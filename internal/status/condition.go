@@ -130,6 +130,11 @@ func Has(conditions []Condition, code Code) bool {
 	return found
 }
 
+// HasAny reports whether the code of one of the conditions matches.
+func HasAny(conditions []Condition, matches func(Code) bool) bool {
+	return slices.ContainsFunc(conditions, func(c Condition) bool { return matches(c.Code) })
+}
+
 // Group combines the conditions that have the same code and scope, and sorts the result by importance. A combined
 // condition has the earliest start time, and the message of the first condition. commands completes the remedies, and
 // names the clusters.

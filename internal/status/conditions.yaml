@@ -1,5 +1,5 @@
 # The conditions, in the order of the runbook. Their names are an interface: alerts and route.readiness.ignore use them.
-# There are at most 40, chosen by what the operator must do. catalogue.yaml assigns each reason to one of them.
+# There are about 40, chosen by what the operator must do. catalogue.yaml assigns each reason to one of them.
 
 - title: The route is not healthy
   conditions:
@@ -13,6 +13,12 @@
       action: >-
         Restore the cluster or the connection; `causeway check` tests it. Do not restart the processes. No record is lost
         while the source retains it. For a long outage, see [Spill](../guides/production.md#spill-to-disk).
+    - name: authentication_failed
+      summary: The brokers answer, but they reject the mirror's login or certificate, or the mirror rejects their certificate.
+      action: >-
+        The cluster is alive, so do not fail over. Correct the password, token or certificate that the message names;
+        `causeway check` tests it. The mirror reads a corrected file for its next connection, and resumes by itself. Restart it
+        after a change of the configuration file or of an environment variable.
     - name: cluster_degraded
       summary: A broker is down, partitions have no leader or are below `min.insync.replicas`, or requests fail.
       action: >-

@@ -11,7 +11,7 @@
 //
 //   - A good verdict needs evidence. The zero value of every fact means unknown, and so does a fact that has expired.
 //     Removing a fact, or making it older, never improves the result of Evaluate.
-//   - Every condition has a [Type], one of at most 40 stable names, and a [Code], its reason. Every reason has a summary and
+//   - Every condition has a [Type], one of about 40 stable names, and a [Code], its reason. Every reason has a summary and
 //     a remedy. Alerts, route.readiness.ignore and the runbook use only the types.
 //   - A fault that Kafka can repair by itself is a warning at first. One rule, [Trouble], decides when it becomes an error.
 //   - Evaluate does no I/O and does not read the clock.

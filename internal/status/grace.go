@@ -1,9 +1,6 @@
 package status
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // GracePeriod is how long the trouble of a route may last before the reasons with [Entry.Grace] are errors.
 //
@@ -57,7 +54,7 @@ func troubleStart(conditions []Condition, now time.Time) (start time.Time, found
 	start = now
 	for i := range conditions {
 		c := &conditions[i]
-		if !c.Code.Entry().Grace && !slices.Contains([]Code{SourceUnreachable, TargetUnreachable}, c.Code) {
+		if !c.Code.Entry().Grace && !c.Code.CutsOffSource() && !c.Code.CutsOffTarget() {
 			continue
 		}
 		found = true

@@ -20,6 +20,18 @@ func (c Code) DegradesSource() bool {
 	return c.Type() == SourcePartitionOffline.Type() && c.Entry().Failover == ReadyWithLimits
 }
 
+// CutsOffSource reports whether a reason means that a process can use no broker of the source. Only SourceUnreachable also
+// means that the source may be lost.
+func (c Code) CutsOffSource() bool { return c == SourceUnreachable || c == SourceAuthenticationFailed }
+
+// CutsOffTarget is like CutsOffSource for the target.
+func (c Code) CutsOffTarget() bool { return c == TargetUnreachable || c == TargetAuthenticationFailed }
+
+// HindersSource reports whether a reason means that a process cannot use the source, or one of its brokers.
+func (c Code) HindersSource() bool {
+	return c.CutsOffSource() || c == SourceBrokerUnreachable || c == SourceBrokerAuthenticationFailed
+}
+
 // Ignorable reports whether route.readiness.ignore may name the condition.
 func (t Type) Ignorable() bool {
 	return slices.ContainsFunc(Catalogue(), func(e Entry) bool { return e.Type == t && e.Ignorable })

@@ -36,6 +36,8 @@ type Status struct {
 	Origins    map[string]string // see Facts
 	// SourceReachedBy names a worker that reaches the source during an outage that this process sees. It is empty otherwise.
 	SourceReachedBy string
+	// SourceRejection is the error with which the source has rejected the latest probes of this process, or "".
+	SourceRejection string
 	// Limits has the conditions that limit the readiness, and the items of the inventory that refuse a promote, one for each
 	// subject. It omits the findings of Facts.Comparison, because a cutover runs those rules itself.
 	Limits []Condition
@@ -98,6 +100,9 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	reachedBy := facts.sourceReachedBy(now)
 	dataPath, sync, sourceReadAt := facts.conditions(now, reachedBy != "")
 	result := &Status{Origins: facts.Origins, SourceReachedBy: reachedBy, dataPath: dataPath}
+	if rejection, found := Find(dataPath, SourceAuthenticationFailed); found {
+		result.SourceRejection = rejection.Message
+	}
 	result.clusters = cmdline.Scope{Source: facts.SourceName, Target: facts.TargetName}
 	all := slices.Concat(dataPath, sync)
 	ofWorker := make(map[string][]Condition, len(facts.Reports))
@@ -230,16 +235,26 @@ const outageNoticedWithin = 10 * time.Second
 // sourceReachedBy returns Status.SourceReachedBy. An earlier report or an expired one proves nothing, and would block the
 // failover after a real outage.
 func (f *Facts) sourceReachedBy(now time.Time) string {
-	outage, down := Find(f.Source.Conditions, SourceUnreachable)
+	i := slices.IndexFunc(f.Source.Conditions, func(c Condition) bool { return c.Code.CutsOffSource() })
+	if i < 0 {
+		return ""
+	}
+	outage := &f.Source.Conditions[i]
+
+	// If this process gets no answer, a worker whose login is rejected still shows that the source is alive.
+	noBetter := func(c Code) bool { return c == outage.Code || c == SourceUnreachable || c == SourceUnknown }
 	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
 		r := f.Reports[id]
-		if down && id != f.Self && !now.After(r.ValidUntil) && r.ReceivedAt.After(outage.Since.Add(outageNoticedWithin)) &&
-			!Has(r.Conditions, SourceUnreachable) && !Has(r.Conditions, SourceUnknown) {
+		recent := !now.After(r.ValidUntil) && r.ReceivedAt.After(outage.Since.Add(outageNoticedWithin))
+		if id != f.Self && recent && !HasAny(r.Conditions, noBetter) {
 			return id
 		}
 	}
 	return ""
 }
+
+// SourceIsAlive reports whether the source is known to answer although this process cannot read it.
+func (s *Status) SourceIsAlive() bool { return s.SourceReachedBy != "" || s.SourceRejection != "" }
 
 // workerConditions returns the conditions of a worker's report. Those of the route are limited to that worker, unless the
 // process sees no other worker than its own.
@@ -301,9 +316,9 @@ func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Con
 	source := slices.Clone(f.Source.Current(now, SourceUnknown))
 	sourceReadAt = now
 	for i := range source {
-		if c := &source[i]; c.Code == SourceUnreachable && sourceIsUp {
+		if c := &source[i]; c.Code.CutsOffSource() && sourceIsUp {
 			c.Workers = []string{f.Self}
-		} else if c.Code == SourceUnreachable && !c.Since.IsZero() && c.Since.Before(sourceReadAt) {
+		} else if c.Code.CutsOffSource() && !c.Since.IsZero() && c.Since.Before(sourceReadAt) {
 			sourceReadAt = c.Since
 		}
 	}
@@ -552,6 +567,18 @@ func (s *Status) setVerdict() {
 	} else if Has(whole, TargetUnreachable) {
 		verdict.Unreachable = "target"
 	}
+}
+
+// CutOffFrom is like Route.Unreachable, but it also names a cluster with which no process can authenticate.
+func (r *Route) CutOffFrom() string {
+	whole := ofWholeRoute(r.Conditions)
+	switch {
+	case HasAny(whole, Code.CutsOffSource):
+		return "source"
+	case r.Unreachable == "" && HasAny(whole, Code.CutsOffTarget):
+		return "target"
+	}
+	return r.Unreachable
 }
 
 // setHeadline makes a condition the headline. A condition of some partitions or of some workers only degrades the route.

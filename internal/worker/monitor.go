@@ -38,9 +38,7 @@ func (w *Worker) Monitor(ctx context.Context) {
 			// A worker without partitions reads nothing, and the source of a retired route may be switched off. The leader's
 			// topic discovery reports an outage that matters. An outage that was announced lasts until the source is back.
 			if !degraded && w.data.Assignment.Empty() {
-				conditions = slices.DeleteFunc(conditions, func(c status.Condition) bool {
-					return c.Code == status.SourceUnreachable || c.Code == status.SourceBrokerUnreachable
-				})
+				conditions = slices.DeleteFunc(conditions, func(c status.Condition) bool { return c.Code.HindersSource() })
 			}
 			degraded = announce(w.deps.Events, degraded, conditions, usable)
 		}

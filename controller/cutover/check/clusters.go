@@ -1,6 +1,7 @@
 package check
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +18,9 @@ import (
 // Target checks that the target is reachable, and that it is the cluster to which the route has written.
 func Target(observed *observe.Observation) (found finding.Set) {
 	unreachable := finding.Of(status.TargetUnreachable)
-	if err := observed.Target.Err; err != nil {
+	if err := observed.Target.Err; errclass.Rejected(err) {
+		found.Add(finding.Of(status.TargetAuthenticationFailed), err.Error())
+	} else if err != nil {
 		found.Add(unreachable, err.Error())
 	} else if mismatch := targetMismatch(observed.Route, observed.Target.ClusterID); mismatch != "" {
 		found.Add(unreachable, mismatch)
@@ -35,10 +38,24 @@ func targetMismatch(stored offsets.Route, id string) string {
 
 // Reachable checks that both clusters are reachable.
 func Reachable(observed *observe.Observation) (found finding.Set) {
-	if err := observed.Source.Err; err != nil {
+	if rejection := sourceRejection(observed); rejection != "" {
+		found.Add(finding.Of(status.SourceAuthenticationFailed), rejection)
+	} else if err := observed.Source.Err; err != nil {
 		found.Add(finding.Of(status.SourceUnreachable), err.Error())
 	}
 	return append(found, Target(observed)...)
+}
+
+// sourceRejection returns the error with which the source rejects the mirror, or "". The probes count too, because a read can
+// time out at the brokers that hang before it gets to the one that answers.
+func sourceRejection(observed *observe.Observation) string {
+	switch err := observed.Source.Err; {
+	case errclass.Rejected(err):
+		return err.Error()
+	case err == nil || errors.Is(err, observe.ErrNotRead):
+		return ""
+	}
+	return observed.Status.SourceRejection
 }
 
 // SameClusters is like Reachable, but has a separate finding for another cluster at the source's address.
@@ -56,19 +73,28 @@ func SameClusters(observed *observe.Observation) finding.Set {
 
 // Unreachable reports whether a check has found that a cluster which it needs cannot be read.
 func Unreachable(found finding.Set) bool {
-	return found.Has(status.SourceUnreachable, status.SourceReplaced, status.TargetUnreachable)
+	return found.Has(status.SourceUnreachable, status.SourceAuthenticationFailed, status.SourceReplaced,
+		status.TargetUnreachable, status.TargetAuthenticationFailed)
 }
 
 // Leaders lists the partitions without a leader on either cluster.
 func Leaders(observed *observe.Observation) (found finding.Set) {
 	for _, p := range observed.Partitions {
 		if err := observed.Source.Offline(p); err != nil {
-			found.AddPartition(finding.Of(status.SourcePartitionOffline), p, err.Error())
+			found.AddPartition(unavailable(status.SourcePartitionOffline, err), p, err.Error())
 		} else if err := observed.Target.Offline(observed.TargetOf(p)); err != nil {
-			found.AddPartition(finding.Of(status.TargetPartitionOffline), p, err.Error())
+			found.AddPartition(unavailable(status.TargetPartitionOffline, err), p, err.Error())
 		}
 	}
 	return found
+}
+
+// unavailable returns the reason for a partition whose offsets cannot be read.
+func unavailable(code status.Code, err error) finding.Reason {
+	if errclass.Rejected(err) {
+		return finding.Of(code).In(status.CaseRejected)
+	}
+	return finding.Of(code)
 }
 
 // belowMinISR lists the topics that, according to the status, reject writes on either cluster.
@@ -87,7 +113,7 @@ func isBelowMinISR(code status.Code) bool {
 func TargetLeaders(observed *observe.Observation) (found finding.Set) {
 	for _, p := range observed.Partitions {
 		if err := observed.Target.Offline(observed.TargetOf(p)); err != nil {
-			found.AddPartition(finding.Of(status.TargetPartitionOffline), p, err.Error())
+			found.AddPartition(unavailable(status.TargetPartitionOffline, err), p, err.Error())
 		}
 	}
 	return found

@@ -66,6 +66,30 @@ func TestRefusedFailoverAdvisesAPromoteOnlyIfOneCouldFinish(t *testing.T) {
 	}
 }
 
+func TestSourceThatRejectsTheMirrorIsNotLost(t *testing.T) {
+	t.Parallel()
+	const probed = "an earlier probe was rejected"
+	for name, test := range map[string]struct {
+		read      error
+		rejection string
+		alive     bool
+	}{
+		"rejected login":                   {kerr.SaslAuthenticationFailed, "", true},
+		"denied request":                   {kerr.ClusterAuthorizationFailed, "", true},
+		"only the probes have a rejection": {context.DeadlineExceeded, probed, true},
+		"no response":                      {context.DeadlineExceeded, "", false},
+		"the failover is running":          {observe.ErrNotRead, probed, false},
+	} {
+		observed := drained().WithoutSource()
+		observed.Source.Err = test.read
+		observed.Status.SourceRejection = test.rejection
+
+		require.Equal(t, test.alive, SourceLost(observed, failover(), false).Has(status.SourceReachable), name)
+		require.Equal(t, test.alive, Reachable(observed).Has(status.SourceAuthenticationFailed), name)
+		require.Equal(t, !test.alive, Reachable(observed).Has(status.SourceUnreachable), name)
+	}
+}
+
 func TestTopicBelowMinISRIsDelayedWithoutItsConsequences(t *testing.T) {
 	t.Parallel()
 	observed := drained()

@@ -9,17 +9,20 @@ import (
 	"github.com/causeway-mirror/causeway/controller/finding"
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// SourceLost checks that the source is unreachable and that a failover is possible, and lists the missing records.
+// SourceLost checks that the source does not answer and that a failover is possible, and lists the missing records.
 // It omits the other facts of the topics that the policy delays. See Failover for flushed.
 func SourceLost(observed *observe.Observation, policy finding.Policy, flushed bool) (found finding.Set) {
 	worker := observed.Status.SourceReachedBy
 	if err := observed.Source.Err; err == nil {
 		found = sourceReachable(observed)
+	} else if rejection := sourceRejection(observed); rejection != "" {
+		found.Add(finding.Of(status.SourceReachable).In(status.CaseRejected), rejection)
 	} else if worker != "" && !errors.Is(err, observe.ErrNotRead) {
 		found.Add(finding.Of(status.SourceReachable), "worker "+worker+" reaches it, but the leader does not")
 	}
@@ -33,6 +36,13 @@ func SourceLost(observed *observe.Observation, policy finding.Policy, flushed bo
 // fault of the source. The remedy of such a fault is the failover, so the operator would go in a circle.
 func sourceReachable(observed *observe.Observation) (found finding.Set) {
 	reachable := finding.Of(status.SourceReachable)
+	for _, p := range observed.Partitions {
+		if err := observed.Source.Offline(p); errclass.Rejected(err) {
+			found.Add(reachable.In(status.CaseRejected), err.Error())
+			return found
+		}
+	}
+
 	promote := finding.Policy{Procedure: status.InPromote}
 	faults := slices.Concat(Limits(observed, observed.Status.Limits, false), Leaders(observed))
 	faults = slices.DeleteFunc(faults.Obstacles(promote), func(fact finding.Fact) bool { return !fact.Code.DegradesSource() })

@@ -79,7 +79,7 @@ func fillingHoles(observed *observe.Observation) map[string]bool {
 // superseded reports whether the observation is newer evidence than a condition of the status.
 func superseded(observed *observe.Observation, code status.Code) bool {
 	compared := code == status.ClustersNotCompared && observed.Source.Err == nil && len(observed.Unread()) == 0
-	return compared || code == status.SourceUnreachable || code == status.TargetUnreachable
+	return compared || code.CutsOffSource() || code.CutsOffTarget()
 }
 
 // topicsConcerned returns the source topics of a condition. specific is false if it may concern any topic.

@@ -109,7 +109,7 @@ func (c *Comparer) Run(ctx context.Context) {
 			continue
 		}
 
-		if len(observed.Unread()) > 0 && observed.Status.Route.Unreachable == "" {
+		if len(observed.Unread()) > 0 && observed.Status.Route.CutOffFrom() == "" {
 			c.early.Store(true)
 		}
 		if observed.Target.Err == nil && len(check.TargetLeaders(observed)) == 0 {

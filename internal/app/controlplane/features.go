@@ -137,7 +137,7 @@ func (c *Controller) newGroupSync() *groupsync.Syncer {
 		Mirror:     groupSyncMirror{c.deps.Store, c.topics, c.workers, c.translator},
 		Cutovers:   func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
 
-		WorkerReachesSource: func() bool { return c.Monitor.Status().SourceReachedBy != "" },
+		WorkerReachesSource: func() bool { return c.Monitor.Status().SourceIsAlive() },
 		PurgeCopies:         c.deps.Target.GroupSync.PurgeCopies,
 	})
 }

@@ -58,6 +58,7 @@ type Set struct {
 
 	probe       *wire.Client // reserved for Watch
 	unreachable status.Code  // the code of an outage, which depends on the role
+	rejecting   status.Code  // replaces it while the brokers answer, but reject the connections
 	mu          sync.Mutex
 	state       probeState
 }
@@ -71,8 +72,10 @@ func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
 		return nil, fmt.Errorf("%s: %w", cfg.Label(), err)
 	}
 	set.unreachable = status.TargetUnreachable
+	set.rejecting = status.TargetAuthenticationFailed
 	if role == cluster.RoleSource {
 		set.unreachable = status.SourceUnreachable
+		set.rejecting = status.SourceAuthenticationFailed
 	}
 	return set, nil
 }

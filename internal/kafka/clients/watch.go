@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -30,6 +31,18 @@ type probeState struct {
 	responded time.Time // when a broker last responded
 	waiting   time.Time // when the first probe without a response started; zero if there is none
 	err       error     // the latest error since then
+	rejected  time.Time // when a broker last rejected a probe since then; see errclass.Rejected
+}
+
+// fail records the error of a probe. A rejection is an answer, so it counts for unreachableAfter: a broker that rejects a
+// certificate closes the connection at once, and some probes get only the reset instead of the TLS alert.
+func (p *probeState) fail(err error, now time.Time) {
+	if errclass.Rejected(err) {
+		p.err = err
+		p.rejected = now
+	} else if now.Sub(p.rejected) >= unreachableAfter {
+		p.err = err
+	}
 }
 
 // Watch sends a Metadata request without topics every few seconds, until ctx ends. The other requests of a route do not
@@ -53,7 +66,7 @@ func (s *Set) Watch(ctx context.Context) {
 		if err == nil {
 			s.state = probeState{responded: time.Now()}
 		} else if ctx.Err() == nil && namesCause(err) {
-			s.state.err = err
+			s.state.fail(err, time.Now())
 		}
 		s.mu.Unlock()
 		backoff.Sleep(ctx, pause)
@@ -78,8 +91,8 @@ func (s *Set) Replaced() bool {
 	return replaced
 }
 
-// Status reports whether the cluster responds to Watch. The result is unknown until a broker has responded or the cluster
-// counts as unreachable, and on a nil Set. It does no I/O.
+// Status reports whether the cluster responds to Watch. The result is unknown until a broker has responded or the probes
+// have failed for unreachableAfter, and on a nil Set. It does no I/O.
 func (s *Set) Status() status.Observation {
 	if s == nil {
 		return status.Observation{}
@@ -87,8 +100,13 @@ func (s *Set) Status() status.Observation {
 	s.mu.Lock()
 	state := s.state
 	s.mu.Unlock()
-	switch now := time.Now(); {
-	case !state.waiting.IsZero() && now.Sub(state.waiting) >= unreachableAfter:
+
+	now := time.Now()
+	failing := !state.waiting.IsZero() && now.Sub(state.waiting) >= unreachableAfter
+	switch {
+	case failing && errclass.Rejected(state.err):
+		return status.Observed(now.Add(probeValidity), s.rejecting.OfRoute(state.err.Error()).From(state.waiting))
+	case failing:
 		message := strings.TrimSpace(s.Config.Label()+" "+strings.Join(s.Config.Bootstrap, ",")) + ": no broker responds"
 		if state.err != nil {
 			message = state.err.Error()

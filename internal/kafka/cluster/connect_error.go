@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 )
 
 // DialError reports that the TCP connection, the tunnel (see ProxyError) or the TLS handshake to an address failed.
@@ -27,6 +29,12 @@ func (e *DialError) Error() string { return "cannot connect to " + e.Address + "
 
 // Unwrap returns the cause.
 func (e *DialError) Unwrap() error { return e.Err }
+
+// Is matches errclass.ErrSecurityRequired if the connection was open, and a certificate file or key file was unusable.
+func (e *DialError) Is(target error) bool {
+	_, ofProxy := errors.AsType[*ProxyError](e.Err)
+	return target == errclass.ErrSecurityRequired && !ofProxy && errors.Is(e.Err, errclass.ErrInvalidConfig)
+}
 
 // Reason returns the cause of the failure and advice on what to check. It omits the address, for callers that print the
 // address themselves.
@@ -144,6 +152,12 @@ func (e *DisconnectError) Error() string {
 
 // Unwrap returns the underlying error.
 func (e *DisconnectError) Unwrap() error { return e.Err }
+
+// Is matches errclass.ErrSecurityRequired if the peer has sent a TLS alert or an ApiVersions response before it disconnected.
+// The other causes are guesses from a closed connection.
+func (e *DisconnectError) Is(target error) bool {
+	return target == errclass.ErrSecurityRequired && (e.Cause == CauseTLSRequired || e.Cause == CauseSASLRequired)
+}
 
 // ExplainDisconnect returns a *DisconnectError if err shows that the peer closed the connection. It returns any other
 // err unchanged, such as a timeout or a close by this process.

@@ -52,10 +52,6 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err := c.Monitor.CheckDial(c.Proxy.Qualify(address)); err != nil {
 		return nil, &DialError{Address: address, Err: err}
 	}
-	secure, err := c.TLSConfig()
-	if err != nil {
-		return nil, err
-	}
 
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -64,6 +60,12 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, &DialError{Address: address, Err: err}
 	}
 
+	// The files are read after connecting, so that a broken file does not hide whether the cluster is down.
+	secure, err := c.TLSConfig()
+	if err != nil {
+		_ = conn.Close()
+		return nil, &DialError{Address: address, Err: err}
+	}
 	if secure == nil {
 		return conn, nil
 	}

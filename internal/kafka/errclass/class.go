@@ -3,7 +3,6 @@ package errclass
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -149,9 +148,8 @@ func isTLS(err error) bool {
 	if alert, ok := errors.AsType[*net.OpError](err); ok && (alert.Op == "remote error" || alert.Op == "local error") {
 		return true
 	}
-	return wraps[*tls.CertificateVerificationError](err) || wraps[tls.RecordHeaderError](err) ||
-		wraps[x509.UnknownAuthorityError](err) || wraps[x509.HostnameError](err) ||
-		wraps[x509.CertificateInvalidError](err)
+	return anyCause(err, isCertificateFailure) || wraps[*tls.CertificateVerificationError](err) ||
+		wraps[tls.RecordHeaderError](err)
 }
 
 // isNetwork reports whether err is a network error: a refused, reset or closed connection, a timeout or a DNS failure.

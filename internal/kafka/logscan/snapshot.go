@@ -17,7 +17,7 @@ import (
 
 // Snapshot holds the offsets of some topics of a cluster, as Describe has read them.
 type Snapshot struct {
-	Err       error // the cluster is unreachable
+	Err       error // the cluster is unreachable, or rejects the client (see errclass.Rejected)
 	ClusterID string
 	Brokers   int                   // the number of live brokers
 	Addresses map[int32]wire.Broker // of the live brokers, by ID

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
@@ -184,6 +185,9 @@ func (c *Client) requestAny(
 		return r, err
 	}
 	resolved, lookupErr := c.cluster.Resolve(ctx)
+	if lookupErr != nil && errclass.Rejected(err) {
+		return nil, err
+	}
 	if lookupErr != nil {
 		return nil, fmt.Errorf("%s: %w", c.cluster.Label(), lookupErr)
 	}
@@ -207,6 +211,10 @@ func (c *Client) tryCandidates(
 			err = &requestError{peer: describePeer(c.cluster.Label(), b.ID, b.Addr), key: req.Key(), err: err}
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			// A broker that hangs must not hide that another one has answered.
+			if i := slices.IndexFunc(errs, errclass.Rejected); i >= 0 {
+				return nil, errs[i]
+			}
 			peer := describePeer(c.cluster.Label(), b.ID, b.Addr)
 			return nil, &requestError{peer: peer, key: req.Key(), err: &timeoutError{ctx.Err()}}
 		}
@@ -260,12 +268,13 @@ func (c *Client) setProbeTimeout(d time.Duration) {
 }
 
 // candidates lists the brokers to try for a request that any broker can serve: connected brokers, other known brokers,
-// then the bootstrap addresses. It skips brokers with an overdue response.
+// then the bootstrap addresses. It skips brokers with an overdue response. A broker that has rejected the latest connection
+// comes before the unconnected ones, so that each failed request shows whether that broker still answers.
 func (c *Client) candidates() []Broker {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rotation++
-	var live, idle []Broker
+	var live, rejecting, idle []Broker
 	seen := make(map[string]bool)
 	sort := func(b Broker) {
 		if seen[b.Addr] {
@@ -275,6 +284,8 @@ func (c *Client) candidates() []Broker {
 		ctl := c.controls[b.Addr]
 		conn := ctl.live()
 		switch {
+		case conn == nil && ctl != nil && ctl.rejected.Load() && len(rejecting) == 0:
+			rejecting = append(rejecting, b)
 		case conn == nil:
 			idle = append(idle, b)
 		case conn.OldestWait() < time.Duration(c.probeTimeout.Load()):
@@ -285,12 +296,13 @@ func (c *Client) candidates() []Broker {
 	for i := range c.order {
 		sort(c.brokers[c.order[(i+c.rotation)%len(c.order)]])
 	}
-	out := slices.Concat(live[:min(len(live), triesPerKind)], idle[:min(len(idle), triesPerKind)])
+	connected := live[:min(len(live), triesPerKind)]
+	unconnected := idle[:min(len(idle), triesPerKind)]
 	live, idle = nil, nil
 	for i := range c.bootstrap {
 		sort(Broker{ID: -1, Addr: c.bootstrap[(i+c.rotation)%len(c.bootstrap)]})
 	}
-	return slices.Concat(out, live, idle)
+	return slices.Concat(connected, rejecting, unconnected, live, idle)
 }
 
 // checkClusterID stores the first cluster ID that it sees and returns a *ClusterError for any other ID. A broker's

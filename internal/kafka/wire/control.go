@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
@@ -18,6 +20,8 @@ type control struct {
 	wait  *backoff.Backoff
 	until time.Time
 	last  error
+
+	rejected atomic.Bool // the latest dial has failed with errclass.Rejected
 
 	mu     sync.Mutex
 	conn   *Conn
@@ -73,6 +77,7 @@ func (c *Client) control(ctx context.Context, broker Broker, timeout time.Durati
 	conn, err := ctl.open(ctx, func(ctx context.Context) (*Conn, error) {
 		return c.dial(ctx, broker.ID, broker.Addr, timeout)
 	})
+	ctl.rejected.Store(errclass.Rejected(err))
 	switch {
 	case err == nil:
 		ctl.wait.Reset()

@@ -79,7 +79,7 @@ type allFailedError struct{ errs []error }
 // before that of a bootstrap address. Ties are broken alphabetically so that the message is stable across retries.
 func (e *allFailedError) Error() string {
 	rank := func(err error) int {
-		if errclass.Of(err) != errclass.Unreachable {
+		if errclass.Rejected(err) || errclass.Of(err) != errclass.Unreachable {
 			return 0
 		}
 		if link, ok := errors.AsType[*LinkError](err); ok && link.Broker >= 0 {

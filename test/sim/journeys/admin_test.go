@@ -1,8 +1,13 @@
 package journeys
 
 import (
+	"sync"
+	"time"
+
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // This file has the steps in which a team changes or reads its topic configs.
@@ -23,4 +28,16 @@ func (c *company) showConfig(s *site, topic, key string) string {
 		}
 	}
 	return "not set"
+}
+
+// enforceRetention makes both clusters delete their expired records every second, instead of every hour.
+func (c *company) enforceRetention() {
+	var cleaner sync.WaitGroup
+	c.t.Cleanup(cleaner.Wait)
+	cleaner.Go(func() {
+		backoff.Every(c.t.Context(), time.Second, func() {
+			c.a.fake.ApplyRetention()
+			c.b.fake.ApplyRetention()
+		})
+	})
 }

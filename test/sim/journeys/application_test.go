@@ -3,14 +3,17 @@ package journeys
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/test/kit/simulation"
 )
 
@@ -26,7 +29,10 @@ type application struct {
 
 	client  *kgo.Client // nil while the application is stopped
 	polling sync.WaitGroup
-	written int
+	written atomic.Int64
+
+	traffic    sync.WaitGroup
+	endTraffic context.CancelFunc // nil without traffic
 
 	mu    sync.Mutex
 	reads map[string]int // by value; guarded by mu
@@ -73,13 +79,62 @@ func (a *application) consume(client *kgo.Client) {
 func (a *application) produce(count int) string {
 	require.NotNil(a.t, a.client, "%s is not running", a.group)
 	for range count { // one batch for each record, so that the batches do not depend on the scheduler
-		a.written++
-		number := strconv.Itoa(a.written)
-		require.NoError(a.t, a.client.ProduceSync(a.t.Context(), kgo.KeyStringRecord(number, number)).FirstErr())
+		require.NoError(a.t, a.produceNext())
 	}
 
 	time.Sleep(consumeTime)
 	return a.String()
+}
+
+func (a *application) produceNext() error {
+	number := strconv.FormatInt(a.written.Add(1), 10)
+	return a.client.ProduceSync(context.Background(), kgo.KeyStringRecord(number, number)).FirstErr()
+}
+
+// startTraffic produces one record in each interval, during the following steps.
+func (a *application) startTraffic(interval string) {
+	require.NotNil(a.t, a.client, "%s is not running", a.group)
+	pause, err := time.ParseDuration(interval)
+	require.NoError(a.t, err)
+
+	ctx, cancel := context.WithCancel(a.t.Context())
+	a.endTraffic = cancel
+	a.traffic.Go(func() {
+		for backoff.Sleep(ctx, pause) {
+			if err := a.produceNext(); err != nil {
+				a.t.Errorf("%s cannot produce: %v", a.group, err)
+			}
+		}
+	})
+}
+
+func (a *application) stopTraffic() {
+	if a.endTraffic != nil {
+		a.endTraffic()
+		a.traffic.Wait()
+		a.endTraffic = nil
+	}
+}
+
+// missingIn says whether the values of a topic lack any of the application's records. It gives no counts, because those of
+// traffic depend on the duration of the steps.
+func (a *application) missingIn(values []string) string {
+	var missing []int64
+	for number := int64(1); number <= a.written.Load(); number++ {
+		if !slices.Contains(values, strconv.FormatInt(number, 10)) {
+			missing = append(missing, number)
+		}
+	}
+
+	switch count := int64(len(missing)); {
+	case count == 0:
+		return "no record is missing"
+	case count == a.written.Load():
+		return "all records are missing"
+	case missing[count-1] == count:
+		return "the oldest records are missing"
+	}
+	return fmt.Sprint("these records are missing: ", missing)
 }
 
 func (a *application) stop() string {
@@ -89,6 +144,7 @@ func (a *application) stop() string {
 }
 
 func (a *application) close() {
+	a.stopTraffic()
 	if a.client != nil {
 		a.client.Close()
 		a.polling.Wait()
@@ -104,5 +160,5 @@ func (a *application) String() string {
 	for _, count := range a.reads {
 		repeated += count - 1
 	}
-	return fmt.Sprintf("%s has read %d of %d records, and has repeated %d", a.group, len(a.reads), a.written, repeated)
+	return fmt.Sprintf("%s has read %d of %d records, and has repeated %d", a.group, len(a.reads), a.written.Load(), repeated)
 }

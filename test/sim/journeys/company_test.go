@@ -15,10 +15,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/cli"
 	"github.com/causeway-mirror/causeway/test/kit/brokers"
 	"github.com/causeway-mirror/causeway/test/kit/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kit/kfaketest"
 	"github.com/causeway-mirror/causeway/test/kit/registrytest"
 	"github.com/causeway-mirror/causeway/test/kit/simulation"
 	"github.com/causeway-mirror/causeway/test/kit/testbed"
@@ -31,6 +33,8 @@ type site struct {
 
 	name     string           // the host name of all brokers
 	brokers  *brokers.Cluster // nil if the cluster has one broker
+	fake     *kfake.Cluster   // has the records
+	logins   *kfaketest.Logins
 	registry *registrytest.Registry
 }
 
@@ -69,10 +73,11 @@ func (c *company) startSite(letter, ip string, threeBrokers bool) *site {
 
 	if threeBrokers {
 		addresses := [brokers.Count]string{ip + ":9092", ip + ":9093", ip + ":9094"}
-		s.brokers, _ = c.bed.StartThreeBrokers(testbed.ThreeBrokers{Host: s.name, Addresses: addresses})
+		s.brokers, s.fake = c.bed.StartThreeBrokers(testbed.ThreeBrokers{Host: s.name, Addresses: addresses})
 	} else {
-		c.bed.StartCluster(s.name, ip+":9092")
+		s.fake = c.bed.StartCluster(s.name, ip+":9092")
 	}
+	s.logins = kfaketest.CheckLogins(s.fake)
 	s.Site = c.bed.Connect(ip + ":9092")
 
 	server := &http.Server{Handler: s.registry}
@@ -198,6 +203,12 @@ func (c *company) perform(words []string) (output string) {
 		return c.showReplicas(c.siteNamed(words[1]), words[2])
 	case is("set-config", 4):
 		c.setConfig(c.siteNamed(words[1]), words[2], words[3], words[4])
+	case is("enforce-retention", 0):
+		c.enforceRetention()
+	case is("set-password", 3):
+		c.siteNamed(words[1]).logins.Set(words[2], words[3])
+	case is("drop-connections", 1):
+		c.bed.Network.Reset(c.siteNamed(words[1]).name)
 	case is("show-config", 3):
 		return c.showConfig(c.siteNamed(words[1]), words[2], words[3])
 	case is("create-acl", 6):
@@ -216,6 +227,12 @@ func (c *company) perform(words []string) (output string) {
 		return c.application(words[1]).start(words[2], words[3])
 	case is("produce", 2):
 		return c.application(words[1]).produce(c.number(words[2]))
+	case is("start-traffic", 2):
+		c.application(words[1]).startTraffic(words[2])
+	case is("stop-traffic", 1):
+		c.application(words[1]).stopTraffic()
+	case is("show-missing", 3):
+		return c.application(words[3]).missingIn(c.siteNamed(words[1]).Values(words[2]))
 	case is("stop-app", 1):
 		return c.application(words[1]).stop()
 	case is("write-records", 3):

@@ -36,6 +36,9 @@
 //	show-replicas CLUSTER TOPIC         prints its replication factor
 //	set-config CLUSTER TOPIC KEY VALUE  changes a topic config
 //	show-config CLUSTER TOPIC KEY       prints its value
+//	enforce-retention                   makes both clusters delete expired records every second from now on
+//	set-password CLUSTER USER PASSWORD  sets a password for SASL/PLAIN; open connections stay, and applications need no login
+//	drop-connections CLUSTER            resets the connections of Causeway to a cluster, as a restart of its brokers does
 //	create-acl CLUSTER ACL              creates an ACL such as: allow alice read topic orders (or ord*, or *)
 //	delete-acl CLUSTER ACL              deletes it
 //	show-acls CLUSTER                   prints the ACLs that are not those of the other teams
@@ -43,6 +46,9 @@
 //	show-leftovers CLUSTER              prints the topics, groups and ACLs that have Causeway's name
 //	start-app GROUP TOPIC BOOTSTRAP     starts an application, which produces to the topic and consumes it in the group
 //	produce GROUP COUNT                 lets that application produce COUNT records
+//	start-traffic GROUP INTERVAL        lets it produce one record in each interval, during the following steps
+//	stop-traffic GROUP                  ends that
+//	show-missing CLUSTER TOPIC GROUP    says whether a topic lacks records of that application
 //	stop-app GROUP                      stops it; a later start-app continues to count what it has read
 //	write-records CLUSTER TOPIC COUNT   writes to partition 0, without an application
 //	read-records CLUSTER TOPIC GROUP    counts the records of a topic, and commits its end for the group
