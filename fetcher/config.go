@@ -19,7 +19,8 @@ type Config struct {
 	// lingerInterval for thousands of partitions.
 	Linger         time.Duration
 	ColdWait       time.Duration // max wait of a Fetch request for idle partitions
-	ColdAfter      time.Duration // a partition counts as idle after this time without data
+	SlowWait       time.Duration // max wait of a Fetch request for lagging partitions whose reads are slow
+	ColdAfter      time.Duration // a partition counts as idle, or as slow if it lags, after this time without data
 	RequestTimeout time.Duration // response timeout, in addition to the max wait
 	MetadataEvery  time.Duration // interval of the periodic metadata refresh
 	MetadataMin    time.Duration // minimum time between metadata requests
@@ -39,6 +40,7 @@ func DefaultConfig() Config {
 		HotWait:        5 * time.Millisecond,
 		HotIdleWait:    50 * time.Millisecond,
 		ColdWait:       500 * time.Millisecond,
+		SlowWait:       20 * time.Second,
 		ColdAfter:      time.Second,
 		RequestTimeout: 10 * time.Second,
 		MetadataEvery:  time.Minute,

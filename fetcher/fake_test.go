@@ -204,7 +204,7 @@ func newRigAt(t testing.TB, addrs []string, cfg Config, budgetBytes int64) *rig 
 		pool.Poison()
 	}
 	r.f = New(cfg, Deps{Client: client, Pool: pool, Log: hclog.NewNullLogger(), Route: "@a@b@1"})
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	r.stop, r.done = cancel, make(chan struct{})
 	go func() { // the test cleanup waits for this goroutine
 		defer close(r.done)

@@ -8,12 +8,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// fetcher fetches a share of the partitions on one broker. It has two fetch loops: one for active
-// (hot) partitions and one for idle (cold) partitions.
+// fetcher fetches a share of the partitions on one broker. It has three fetch loops: one for active (hot) partitions, one
+// for idle (cold) partitions, and one for lagging partitions whose reads are slow (see slow.go).
 type fetcher struct {
 	f         *Fetchers
 	broker    int32
 	hot, cold *loop
+	slow      *loop
 	cancel    context.CancelFunc
 	members   int // number of assigned partitions; accessed only by the router
 }
@@ -22,10 +23,11 @@ func newFetcher(f *Fetchers, broker int32) *fetcher {
 	p := &fetcher{f: f, broker: broker}
 	p.hot = newLoop(p, true)
 	p.cold = newLoop(p, false)
+	p.slow = newLoop(p, true)
 	return p
 }
 
-// start runs both fetch loops until ctx ends or p.cancel is called. Fetchers.Run waits for them.
+// start runs the fetch loops until ctx ends or p.cancel is called. Fetchers.Run waits for them.
 func (p *fetcher) start(ctx context.Context) {
 	ctx, p.cancel = context.WithCancel(ctx)
 	p.f.running.Add(1)
@@ -34,6 +36,7 @@ func (p *fetcher) start(ctx context.Context) {
 		p.hot.run(ctx)
 	})
 	p.f.wg.Go(func() { p.cold.run(ctx) })
+	p.f.wg.Go(func() { p.slow.run(ctx) })
 }
 
 // mailbox is a fetch loop's queue of messages from other goroutines.
@@ -89,7 +92,15 @@ func (b *mailbox) take() []message {
 
 func (l *loop) offered(m *member) { l.box.put(msgOffer, m) }
 func (l *loop) left(m *member)    { l.box.put(msgLeft, m) }
-func (l *loop) woke(m *member)    { l.fetcher.hot.box.put(msgWoke, m) }
+
+// woke reports a Wake for a partition of this loop. The hot loop handles it for the cold loop.
+func (l *loop) woke(m *member) {
+	if l.hot {
+		l.box.put(msgWoke, m)
+		return
+	}
+	l.fetcher.hot.box.put(msgWoke, m)
+}
 
 // slot is a fetch loop's state for one partition. After the partition has left the loop, the slot is kept until the
 // partition has also been removed from the broker's fetch session.
@@ -98,7 +109,7 @@ type slot struct {
 	m       *member // nil after the partition has left the fetch loop
 	dirty   bool    // Lane.Want must be called before the next fetch
 	paused  bool    // the lane cannot accept data
-	cooling bool    // the partition is about to move to the loop for idle partitions
+	leaving *loop   // the loop to which the hot or the slow loop has offered the partition, or nil
 
 	generation uint32
 	reread     reread

@@ -26,12 +26,12 @@ const (
 	budgetPerBatch = 16 << 10
 )
 
-// loop fetches either the active (hot) or the idle (cold) partitions of one fetcher, over its own connection. Other
+// loop fetches the active (hot), the idle (cold) or the slow partitions of one fetcher, over its own connection. Other
 // goroutines may access only its message queue, box.
 type loop struct {
 	fetcher *fetcher
 	f       *Fetchers
-	hot     bool
+	hot     bool // true for the slow loop too, which differs only in its max wait and in when its partitions leave
 	box     mailbox
 
 	conn          *wire.Conn
@@ -54,6 +54,7 @@ type loop struct {
 	batchBytes int64
 
 	lastData time.Time // time of the last response with data for any partition
+	hadRoom  bool      // the last response was neither half full nor throttled
 	progress progress  // of the last response
 
 	aborted     wire.Aborted
@@ -264,7 +265,7 @@ func (l *loop) adopt(m *member) {
 		l.session.renew() // start a new fetch session to get the log offsets; an existing session omits unchanged offsets (KIP-227)
 	}
 	s.m = m
-	s.cooling = false
+	s.leaving = nil
 	s.extent = noLogOffsets
 	s.corruptAt = route.NoOffset
 	s.lastData = time.Now()
@@ -341,7 +342,7 @@ func (l *loop) queryActiveLanes(now time.Time) {
 		if !unchanged || rereads {
 			l.queryLane(s)
 		}
-		l.cool(s, now)
+		l.reassign(s, now)
 	}
 }
 
@@ -377,18 +378,28 @@ func (l *loop) queryLane(partSlot *slot) {
 	l.changed = append(l.changed, partSlot)
 }
 
-// cool starts moving a partition to the fetch loop for idle partitions if it has had no data for ColdAfter. A lagging
-// partition is not idle: it gets no data only because other partitions fill the responses. A lagging partition is moved
-// only if the whole loop has received no data for ten times ColdAfter.
-func (l *loop) cool(s *slot, now time.Time) {
-	idle := now.Sub(s.lastData)
-	if s.m == nil || s.cooling || idle < l.f.cfg.ColdAfter {
+// reassign starts moving a partition of the hot or the slow loop to the loop that suits it. A partition without data for
+// ColdAfter is idle only if it does not lag. A lagging partition may get no data because other partitions fill the
+// responses, and then stays.
+func (l *loop) reassign(s *slot, now time.Time) {
+	if s.m == nil || s.leaving != nil {
 		return
 	}
-	if s.lagging() && min(idle, now.Sub(l.lastData)) < 10*l.f.cfg.ColdAfter {
-		return
+	var to *loop
+	switch {
+	case l.isSlow():
+		if s.listed && !s.paused && !s.lagging() {
+			to = l.fetcher.hot
+		}
+	case now.Sub(s.lastData) < l.f.cfg.ColdAfter:
+	case !s.lagging():
+		to = l.fetcher.cold
+	case l.passedOver(s):
+		to = l.fetcher.slow
 	}
-	s.cooling = s.m.offer(l, l.fetcher.cold)
+	if to != nil && s.m.offer(l, to) {
+		s.leaving = to
+	}
 }
 
 // lagging reports whether two conditions hold: the source log has unfetched records, and the partition's send queue has
@@ -414,6 +425,10 @@ func (l *loop) fetch(ctx context.Context) {
 			wait = l.f.cfg.HotWait
 		}
 	}
+	if l.awaitsSlowRead() {
+		wait = l.f.cfg.SlowWait
+	}
+	l.hadRoom = false
 	maxBytes, err := l.f.deps.Pool.Budget().ReserveUpTo(ctx, maxBytes, l.batchBytes)
 	if err != nil {
 		return // ctx has ended
@@ -438,6 +453,12 @@ func (l *loop) fetch(ctx context.Context) {
 		defer s.Release()
 	}
 	l.handleResponse(ctx, resp, s)
+
+	halfFull := s != nil && int64(len(s.Bytes())) >= maxBytes/2
+	l.hadRoom = resp.ErrorCode == 0 && resp.ThrottleMillis == 0 && !halfFull
+	if l.isSlow() && !l.progress.data {
+		l.retrySlowReads(ctx)
+	}
 }
 
 // hotBytes returns the size limit of a Fetch request for active partitions. The limit is the free space in the

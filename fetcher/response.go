@@ -104,7 +104,11 @@ func (l *loop) handlePartition(partSlot *slot, rp *kmsg.FetchResponseTopicPartit
 	partSlot.extent = extent
 	partSlot.limit = l.limit(extent)
 	if len(rp.RecordBatches) == 0 {
-		l.progress.add(false, partSlot.sent.at.Offset < partSlot.limit)
+		lagging := partSlot.sent.at.Offset < partSlot.limit
+		l.progress.add(false, lagging)
+		if lagging && !l.hot { // the hot loop finds out whether the reads are slow
+			l.warm(partSlot, now)
+		}
 		if changed {
 			partSlot.m.extent(l, extent)
 		}
@@ -136,9 +140,9 @@ func (l *loop) warm(s *slot, now time.Time) {
 	l.markDirty(s)
 	if !l.hot {
 		s.m.offer(l, l.fetcher.hot)
-	} else if s.cooling {
-		s.cooling = false
-		s.m.cancelOffer(l, l.fetcher.cold)
+	} else if s.leaving != nil {
+		s.m.cancelOffer(l, s.leaving)
+		s.leaving = nil
 	}
 }
 
