@@ -65,8 +65,8 @@ func (a *Assignment) Offline(ctx context.Context, source route.Partition) error 
 	}
 }
 
-// Suspend stops all fetching and sending until Resume is called. It is used while this worker does not know whether it
-// still owns its partitions. It does not block.
+// Suspend stops all sending until Resume is called, and all fetching except to the spill files. It is used while this
+// worker does not know whether it still owns its partitions. It does not block.
 func (a *Assignment) Suspend() { a.setSuspended(true) }
 
 // Resume restarts fetching and sending after Suspend. Before the worker sends a partition's next batch, it checks again
@@ -78,7 +78,6 @@ func (a *Assignment) setSuspended(suspended bool) {
 	defer a.table.mu.Unlock()
 	a.table.suspended = suspended
 	for _, p := range a.table.parts {
-		a.table.updateSpillHoldLocked(p)
 		switch {
 		case p.lane == nil:
 		case suspended:

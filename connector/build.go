@@ -1,6 +1,8 @@
 package connector
 
 import (
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
@@ -58,12 +60,17 @@ func (c *Connector) buildDataPath() {
 		Registerer: registerer,
 		Route:      label,
 	})
-	c.fetchers = fetcher.New(c.cfg.fetcher(c.deps.Source.Config.ClientRack), fetcher.Deps{
+	c.fetchers = c.newFetchers(registerer)
+}
+
+// newFetchers returns fetchers for the source. They have no metrics if registerer is nil.
+func (c *Connector) newFetchers(registerer prometheus.Registerer) *fetcher.Fetchers {
+	return fetcher.New(c.cfg.fetcher(c.deps.Source.Config.ClientRack), fetcher.Deps{
 		Client:     c.deps.Source.Data,
 		Pool:       c.pool,
-		Log:        log.Named("fetcher"),
+		Log:        c.deps.Log.Named("fetcher"),
 		Registerer: registerer,
-		Route:      label,
+		Route:      c.deps.Route.ID().Name,
 		Purged:     c.deps.Source.Groups.Purged,
 	})
 }
@@ -94,6 +101,7 @@ func (c *Connector) buildDrainer() {
 		table:           c.table,
 		fetchers:        c.fetchers,
 		mirror:          c.mirror,
+		source:          c.deps.Source.Data,
 		store:           c.deps.Store,
 		log:             c.deps.Log,
 	}

@@ -112,6 +112,14 @@ func (c *Connector) OpenSpill() error {
 	})
 }
 
+// CloseSpill closes the spill directory, if it is open. Call it only if Run is not called.
+func (c *Connector) CloseSpill() error {
+	if c.spiller.manager == nil {
+		return nil
+	}
+	return c.spiller.manager.Close()
+}
+
 // Run mirrors until ctx ends. It then drains and commits all partitions. An error means that the store has failed or
 // that an invariant was violated.
 func (c *Connector) Run(ctx context.Context) error {
@@ -154,9 +162,7 @@ func (c *Connector) Run(ctx context.Context) error {
 
 	stop()
 	err = errors.Join(dataPath.Wait(), err)
-	if c.spiller.manager != nil {
-		err = errors.Join(err, c.spiller.manager.Close())
-	}
+	err = errors.Join(err, c.CloseSpill())
 	return c.reportStoreFailure(err)
 }
 
@@ -219,8 +225,27 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 	if c.cfg.readCommitted() {
 		every(min(timers.PollInterval, c.cfg.TransactionStallTimeout), c.poller.checkTransactions)
 	}
+	if c.spiller.manager != nil {
+		every(c.cfg.CommitInterval, c.saveSpillPositions)
+		every(timers.ReloadInterval, c.deleteCopiedSpill)
+	}
 	monitors.Go(func() { c.loopCheck.Run(ctx) })
 	return &monitors
+}
+
+func (c *Connector) saveSpillPositions(context.Context) {
+	if c.drainer.shutdownStart.Load() != nil {
+		return // the worker releases its partitions, but the next process needs their positions
+	}
+	if err := c.spiller.savePositions(); err != nil {
+		c.deps.Log.Warn("failed to save the positions in the spill directory; retrying", "error", err)
+	}
+}
+
+func (c *Connector) deleteCopiedSpill(ctx context.Context) {
+	if err := c.spiller.deleteCopied(ctx); err != nil && ctx.Err() == nil {
+		c.deps.Log.Warn("failed to delete the spill files of unassigned partitions; retrying", "error", err)
+	}
 }
 
 // sendLatest replaces the value in a channel that has a capacity of 1 and no other sender. It does not block.

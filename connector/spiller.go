@@ -3,6 +3,7 @@ package connector
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -23,6 +24,7 @@ type spiller struct {
 	table           *partitionTable
 	fetchers        *fetcher.Fetchers
 	mirror          *mirror.Mirror
+	source          *wire.Client
 	store           offsets.Store
 	log             hclog.Logger
 
@@ -42,13 +44,17 @@ func (s *spiller) open(cfg spill.Config, deps spill.Deps) error {
 	return err
 }
 
-// openQueue opens the spill queue of a partition that starts at a checkpoint. If a queue is already open for
-// the same source log, it is reused.
-func (s *spiller) openQueue(part *partition, clusterID string, at offsets.Checkpoint) error {
-	origin := clusterID + "/" + at.SourceTopicID.String()
+// origin identifies a source log in the spill files.
+func (s *spiller) origin(clusterID string, topic route.TopicID) string {
+	origin := clusterID + "/" + topic.String()
 	if !s.readCommitted {
 		origin += "/uncommitted" // spill files do not record which transactions were aborted
 	}
+	return origin
+}
+
+// openQueue opens the spill queue of a partition. If a queue is already open for the same source log, it is reused.
+func (s *spiller) openQueue(part *partition, origin string) error {
 	if partSpill := s.table.spillOf(part); partSpill != nil && partSpill.Origin() == origin {
 		return nil
 	}
@@ -109,59 +115,44 @@ func (s *spiller) discardSource(source route.Partition, reason string) error {
 	return nil
 }
 
-// spillWithoutLanes starts spilling to disk for partitions that cannot start because the target is unreachable. The
-// source could otherwise delete their records before the target is back. A partition without a checkpoint has no offset
-// to fetch from, and is not spilled.
-func (s *spiller) spillWithoutLanes(ctx context.Context, parts []*partition, source *wire.Metadata) {
-	if s.manager == nil {
-		return
-	}
+// deleteCopied deletes the spill files of partitions that another worker has copied. A worker that cannot reach the target
+// spills, while the leader moves its partitions away. The files stay if the source has deleted one of their records,
+// because the other worker may then have skipped that record.
+func (s *spiller) deleteCopied(ctx context.Context) error {
+	firsts, err := s.manager.Closed()
 	s.table.mu.Lock()
-	due := slices.DeleteFunc(slices.Clone(parts), func(p *partition) bool {
-		return p.spill != nil || time.Since(p.since) < s.overflowTimeout || s.table.spillHeldLocked(p)
-	})
+	maps.DeleteFunc(firsts, func(p route.Partition, _ route.Offset) bool { return s.table.parts[p] != nil })
 	s.table.mu.Unlock()
-
-	if len(due) == 0 {
-		return
-	}
-	stored, err := s.store.Load(ctx, sourcesOf(due))
-	r, routeErr := s.store.Route(ctx)
-	if err != nil || routeErr != nil || source.ClusterID != r.SourceCluster {
-		return // these errors are reported when the partitions start
-	}
-
-	for _, p := range due {
-		at, ok := stored[p.source]
-		topic, exists := source.Topics[p.source.Topic]
-		if !ok || !exists || at.Foreign || at.Padding.Active() || topic.Err != nil || at.SourceTopicID != topic.ID {
-			continue
-		}
-		if err := s.spillWithoutLane(p, r.SourceCluster, at); err != nil {
-			s.log.Error("failed to spill the partition to disk",
-				"topic", p.source.Topic, "partition", p.source.Partition, "error", err)
-		}
-	}
-}
-
-func (s *spiller) spillWithoutLane(part *partition, clusterID string, at offsets.Checkpoint) error {
-	if err := s.openQueue(part, clusterID, at); err != nil {
+	if len(firsts) == 0 {
 		return err
 	}
-	partSpill := s.table.spillOf(part)
-	if partSpill == nil {
-		return nil // Offline has removed the partition in the meantime
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	parts := slices.Collect(maps.Keys(firsts))
+	stored, err := s.store.Load(ctx, parts)
+	if err != nil {
+		return err
 	}
-	if err := partSpill.StartSpilling(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch}); err != nil {
-		s.closeQueue(part)
-		return fmt.Errorf("start spilling at offset %d: %w", at.SourceOffset, err)
+	leaders, source, err := s.source.FindLeaders(ctx, parts)
+	if err != nil {
+		return err
 	}
-	identity := s.table.logIdentity(part, at)
-	s.table.mu.Lock()
-	defer s.table.mu.Unlock()
-	if s.table.parts[part.source] == part {
-		s.table.updateSpillHoldLocked(part)
-		startFetching(s.fetchers, at, identity, partSpill)
+	starts, err := s.source.ListOffsets(ctx, leaders, wire.AtStart, false)
+	if err != nil {
+		return err
+	}
+
+	for p, start := range starts {
+		at, found := stored[p]
+		id := source.Topics[p.Topic].ID
+		retained := start.Err == nil && start.Offset <= firsts[p]
+		if !found || at.SourceTopicID != id || at.SourceOffset <= firsts[p] || !retained {
+			continue
+		}
+		if err := s.manager.Trim(p, s.origin(source.ClusterID, id), at.SourceOffset); err != nil {
+			return err
+		}
 	}
 	return nil
 }

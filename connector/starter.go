@@ -190,7 +190,7 @@ func (s *starter) openSpills(ctx context.Context, t *topicStart, at map[route.Pa
 		return offsets.WrapError("load route", err)
 	}
 	t.parts = slices.DeleteFunc(t.parts, func(p *partition) bool {
-		err := s.spiller.openQueue(p, r.SourceCluster, at[p.source])
+		err := s.spiller.openQueue(p, s.spiller.origin(r.SourceCluster, at[p.source].SourceTopicID))
 		if err != nil {
 			s.reporter.markFailed([]*partition{p}, err)
 		}

@@ -359,9 +359,9 @@ func (r *Status) addSpill(report *status.Partition, p *partition) {
 	spilled := open.Spilled()
 	report.SpilledBytes = max(report.SpilledBytes, spilled.Bytes)
 	report.Position = max(report.Position, spilled.Next)
-	if problem := open.LastError(); problem != "" {
+	if code, problem := open.LastError(); code != "" {
 		report.LastError = "spill: " + problem
-		report.Add(status.SpillFailed, problem)
+		report.Add(code, problem)
 	}
 }
 

@@ -185,9 +185,9 @@ func (t *partitionTable) paddingHeld(source route.Partition) bool {
 	return t.suspended || t.pausedLocked(source) || mismatch
 }
 
-// spillHeldLocked reports whether a partition must not be fetched to disk, because it is suspended, halted or paused.
+// spillHeldLocked reports whether a partition must not be fetched to disk, because it is halted or paused.
 func (t *partitionTable) spillHeldLocked(p *partition) bool {
-	return t.suspended || p.state == halted || t.pausedLocked(p.source)
+	return p.state == halted || t.pausedLocked(p.source)
 }
 
 // updateSpillHoldLocked pauses or resumes a partition's fetching to disk, according to spillHeldLocked. Call it

@@ -88,6 +88,8 @@ type Rebalance struct {
 	// Delay is how long a worker may be down before its partitions move. A new worker also waits this long for its
 	// first partitions.
 	Delay time.Duration
+	// DownDelay replaces a shorter Delay for a worker that is down. It has no effect on new workers.
+	DownDelay time.Duration
 	// SettleTime is how long load balancing pauses after a worker has left or a leader was elected. During a rolling
 	// restart, each worker that joins or leaves restarts the pause. Partitions that have no owner are still assigned
 	// during the pause.

@@ -56,8 +56,12 @@ func (c *schedule) observe(state *coordination.State, now time.Time) (joined, le
 			// Draining a worker takes effect without a delay.
 			c.requestLocked(now.Add(debounce))
 		case !known || was.live != is.live || was.usable != is.usable:
-			is.delayedUntil = now.Add(c.cfg.Delay)
-			c.requestLocked(now.Add(max(c.cfg.Delay, debounce)))
+			delay := c.cfg.Delay
+			if !is.live {
+				delay = max(delay, c.cfg.DownDelay)
+			}
+			is.delayedUntil = now.Add(delay)
+			c.requestLocked(now.Add(max(delay, debounce)))
 		}
 		if !first && is.live && !was.live {
 			joined = append(joined, id)

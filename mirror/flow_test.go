@@ -41,8 +41,13 @@ func TestFlowReportsWhenTheTargetStalled(t *testing.T) {
 	require.Zero(t, f.Stalled)
 	require.Equal(t, route.Offset(4), f.Acked.Offset)
 	require.Less(t, f.Stored, f.Acked.Offset)
-	require.NoError(t, r.lane.CommitThrough(t.Context(), f.Acked.Offset))
-	require.Equal(t, f.Acked.Offset, r.lane.Flow().Stored)
+	require.NoError(t, r.mirror.Commit(t.Context()))
+	require.Equal(t, f.Acked, r.lane.Flow().StoredPosition())
+
+	r.lane.Suspend()
+	f = r.lane.Flow()
+	require.Equal(t, r.clock, f.Stalled, "a suspended lane must spill")
+	require.False(t, f.Held)
 }
 
 // A failure before a long idle period must not count as an outage when the next record arrives.

@@ -1,8 +1,6 @@
 package mirror
 
 import (
-	"context"
-	"fmt"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -23,6 +21,7 @@ type progress struct {
 
 	dirty            bool         // the next commit must include the checkpoint
 	committed        route.Offset // the source offset of the committed checkpoint
+	committedEpoch   int32        // the leader epoch of the committed checkpoint
 	uncommittedSince time.Time    // when the checkpoint first differed from the committed one; zero if they are equal
 	behindSince      time.Time    // when the partition began to lag behind the source's end offset
 
@@ -34,6 +33,7 @@ type progress struct {
 
 func newProgress(s *Stream, source route.Partition, at offsets.Checkpoint) progress {
 	p := progress{stream: s, source: source, checkpoint: at, committed: at.SourceOffset, offsets: newMapTracker(&at)}
+	p.committedEpoch = at.LeaderEpoch
 	p.checkpoint.Map = offsets.Map{} // the lane needs only one copy of the map
 	return p
 }
@@ -180,7 +180,10 @@ func (l *Lane) handleCommitResult(checkpoint offsets.Checkpoint, overtaken bool,
 	if overtaken { // the stored checkpoint was written by another worker, or was deleted
 		l.pos.reload = true
 	} else {
-		l.pos.committed = max(l.pos.committed, checkpoint.SourceOffset)
+		if checkpoint.SourceOffset >= l.pos.committed {
+			l.pos.committed = checkpoint.SourceOffset
+			l.pos.committedEpoch = checkpoint.LeaderEpoch
+		}
 		l.pos.uncommittedSince = time.Time{}
 		if l.pos.dirty { // the checkpoint moved during the commit
 			l.pos.uncommittedSince = l.stream.now()
@@ -190,20 +193,6 @@ func (l *Lane) handleCommitResult(checkpoint offsets.Checkpoint, overtaken bool,
 		l.in.awaitCommit = 0
 		l.wake.Source()
 	}
-}
-
-// CommitThrough commits the partition's checkpoint now, and checks that the committed source offset has reached the
-// given offset. The target must already have acknowledged all records before the given offset. CommitThrough returns an
-// error if the commit fails. It also returns an error if the committed offset is still lower, because another worker's
-// checkpoint took precedence.
-func (l *Lane) CommitThrough(ctx context.Context, at route.Offset) error {
-	if err := l.stream.commitLane(ctx, l); err != nil {
-		return err
-	}
-	if stored := l.Flow().Stored; stored < at {
-		return fmt.Errorf("the committed offset is still %d, not %d, because another owner has stored a newer checkpoint", stored, at) //nolint:err113 // only displayed
-	}
-	return nil
 }
 
 // TakeReloadRequest reports whether the checkpoint must be reloaded from the store. A reload is requested when a

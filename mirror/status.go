@@ -214,8 +214,10 @@ type Flow struct {
 	// the worker reads the already copied records from the source again.
 	Found route.Offset
 	// Stored is the source offset of the committed checkpoint, from which a restart would resume.
-	Stored route.Offset
-	// Held is true if the lane is paused, suspended or closing.
+	Stored      route.Offset
+	StoredEpoch int32 // the leader epoch of the committed checkpoint
+	// Held is true if the lane is paused or closing. A suspended lane counts as stalled instead, because the coordinator
+	// is often lost together with the target.
 	Held bool
 	// Faulted is true if a source error keeps the lane from fetching until its next retry.
 	Faulted bool
@@ -223,6 +225,11 @@ type Flow struct {
 	// is being fetched, or if fetching has stopped for another reason.
 	Stalled time.Time
 	Free    int // unused percentage of the lane's memory limit
+}
+
+// StoredPosition returns the position of the committed checkpoint.
+func (f Flow) StoredPosition() route.Position {
+	return route.Position{Offset: f.Stored, LeaderEpoch: f.StoredEpoch}
 }
 
 // idleResetAfter is how long a partition must be idle before its stalled status is cleared. The status is cleared even
@@ -238,12 +245,13 @@ func (l *Lane) Flow() Flow {
 	c := &l.pos.checkpoint
 	limit := l.meter.limit(now, l.stream.cfg.LaneBytes)
 	flow := Flow{
-		Acked:   route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch},
-		Stored:  l.pos.committed,
-		Held:    l.stoppedLocked(),
-		Faulted: l.in.state == fetchFailed,
-		Found:   c.SourceOffset,
-		Free:    int(max(0, 100-100*l.mem.held/limit)),
+		Acked:       route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch},
+		Stored:      l.pos.committed,
+		StoredEpoch: l.pos.committedEpoch,
+		Held:        l.closingLocked() || l.stopReasons&stopPaused != 0,
+		Faulted:     l.in.state == fetchFailed,
+		Found:       c.SourceOffset,
+		Free:        int(max(0, 100-100*l.mem.held/limit)),
 	}
 	if l.out.allStored() {
 		flow.Found = l.in.handled

@@ -131,14 +131,9 @@ func (r *Route) run(ctx context.Context, drained func()) (err error) {
 	defer background(ctx, r.jobs()...)()
 
 	// Start 2: the route check. It waits for the backend. No role may start with the state of another route.
-	if err := r.verify(ctx); err != nil || ctx.Err() != nil {
+	if passed, err := r.awaitState(ctx); !passed {
 		r.setDraining()
 		return err
-	}
-	if r.Worker != nil { // an unusable spill directory fails only this route, but an error of Mirror ends the process
-		if err := r.Worker.OpenSpill(); err != nil {
-			return err
-		}
 	}
 	close(r.checked)
 	check := start(ctx, r.check.Watch, stop)
@@ -169,6 +164,24 @@ func (r *Route) run(ctx context.Context, drained func()) (err error) {
 		electionErr = nil // the backend has refused the controller for the same reason
 	}
 	return errors.Join(checkErr, workerErr, electionErr)
+}
+
+// awaitState waits for the route check, and opens the spill directory. It reports whether the route may start. The state
+// is usually on the target, so the worker spills during the wait.
+func (r *Route) awaitState(ctx context.Context) (passed bool, err error) {
+	if r.Worker == nil {
+		err = r.verify(ctx)
+		return err == nil && ctx.Err() == nil, err
+	}
+
+	stopSpilling := background(ctx, r.Worker.SpillWithoutState)
+	err = r.verify(ctx)
+	stopSpilling()
+	if err != nil || ctx.Err() != nil {
+		return false, errors.Join(err, r.Worker.CloseSpill())
+	}
+	err = r.Worker.OpenSpill() // an unusable directory fails only this route, but an error of Mirror ends the process
+	return err == nil, err
 }
 
 // stopWorker stops a worker in two steps, with one time limit for both. After the limit, it leaves the tasks running,

@@ -27,7 +27,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state/convert"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
@@ -109,10 +108,6 @@ func (c *connection) close() error {
 // and the roles of the process. The caller must call Close.
 func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig, log hclog.Logger) (Backend, error) {
 	log = log.Named("coordination")
-	if node.Worker && f.Worker.Spill.MaxBytes > 0 && stateOnTarget(f) {
-		log.Warn("the state topic is on the target, so a process that starts during a target outage cannot spill; " +
-			"see docs/guides/production.md#spill-to-disk")
-	}
 	node.Host = config.HostName("", "")
 	node.ForgetAfter = coordination.DefaultNodeConfig().ForgetAfter
 	opened := &state{node: node, locations: map[string]*location{}}
@@ -137,11 +132,6 @@ func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig
 		}
 	}
 	return opened, nil
-}
-
-func stateOnTarget(f *config.File) bool {
-	onTarget := func(r route.Spec) bool { return f.StateClusterOf(r.Target).Name == r.Target }
-	return f.Coordination.OnKafka() && slices.ContainsFunc(f.RouteSpecs(), onTarget)
 }
 
 // Catalogs implements Backend.

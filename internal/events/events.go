@@ -140,7 +140,7 @@ const (
 	SpillSetAside Type = "spill_set_aside"
 	// A spill file is damaged. Its records are fetched from the source again. Run `causeway verify`.
 	SpillCorrupt Type = "spill_corrupt"
-	// The spill disk or the checkpoint store has failed. Repair it before the source's retention deletes records.
+	// The spill files cannot be read or written. Correct the cause before the source deletes the records.
 	SpillFailed Type = "spill_failed"
 	// As an error: checkpoints cannot be stored, and the process stops. As a warning: the spill space is full, and
 	// spilling partitions stop fetching. Free disk space.

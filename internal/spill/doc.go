@@ -7,9 +7,10 @@
 // The package guarantees the following:
 //   - A lane receives batches from disk up to the last spilled offset, and from the source after that, never from both
 //     at once.
-//   - Once a partition spills, everything from the lane's acknowledged offset on is written to disk. The partition
+//   - Once a partition spills, everything from the lane's committed checkpoint on is written to disk. The partition
 //     stops spilling only when the lane has received all spilled batches. A file is deleted only after a checkpoint
 //     past its last offset is committed.
+//   - Spilling needs neither the target nor the checkpoint store.
 //   - A lane that rewinds to its checkpoint, or a restarted process, reads the spilled batches from disk.
 //   - Batches that are corrupt on disk are fetched again. If the source has deleted them, the lane sees a deleted range with the
 //     exact offsets and handles it like any other deleted range.

@@ -40,12 +40,14 @@ type Manager struct {
 	deps      Deps
 	store     *queue.Store
 	wake      chan struct{}
+	fileSlots chan struct{} // see lockFiles
 	pollEvery time.Duration // time between two polls of all partitions
 
 	mu         sync.Mutex // guards the fields below and Partition.sched; no callback runs while it is held
 	partitions map[route.Partition]*Partition
 	pending    []*Partition
-	full       bool // disk_full was emitted, and no write has succeeded since
+	positions  []Position // the contents of the positions file
+	full       bool       // disk_full was emitted, and no write has succeeded since
 }
 
 // workers is the number of I/O goroutines. There are several, so that one slow file does not delay other partitions.
@@ -55,13 +57,13 @@ const workers = 4
 // Neither change triggers a notification.
 const pollInterval = 250 * time.Millisecond
 
-// Open opens the spill directory. It fails if another process is using it. Call Run once, and Close after Run has
-// returned.
+// Open opens the spill directory. It fails if another process is using it. Call Close after Run has returned.
 func Open(cfg Config, deps Deps) (*Manager, error) {
 	manager := &Manager{
 		cfg:        cfg,
 		deps:       deps,
 		wake:       make(chan struct{}, workers),
+		fileSlots:  make(chan struct{}, workers),
 		pollEvery:  pollInterval,
 		partitions: map[route.Partition]*Partition{},
 	}
@@ -74,12 +76,11 @@ func Open(cfg Config, deps Deps) (*Manager, error) {
 	}
 	var err error
 	manager.store, err = queue.Open(disk, queue.Deps{
-		Registerer:       deps.Registerer,
-		Route:            deps.Route,
-		Space:            deps.Space,
-		Notify:           manager.notify,
-		CommitCheckpoint: manager.commitCheckpoint,
-		MemoryFull:       func() bool { return deps.Pool.Budget().Used() > deps.Pool.Budget().Max()/memoryShare },
+		Registerer: deps.Registerer,
+		Route:      deps.Route,
+		Space:      deps.Space,
+		Notify:     manager.notify,
+		MemoryFull: func() bool { return deps.Pool.Budget().Used() > deps.Pool.Budget().Max()/memoryShare },
 		Alloc: func(n int) ([]byte, queue.Holder) {
 			held := deps.Pool.Get(n, 0)
 			b := held.Bytes()
@@ -88,6 +89,10 @@ func Open(cfg Config, deps Deps) (*Manager, error) {
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open spill directory (worker.spill.dir): %w", err)
+	}
+	manager.positions, err = readPositions(disk.Dir)
+	if err != nil { // the positions matter only while the state is unavailable
+		deps.Log.Warn("ignoring the saved spill positions", "error", err)
 	}
 	return manager, nil
 }
@@ -100,7 +105,7 @@ const memoryShare = 4
 // minSegments is the minimum number of segments that must fit into MaxBytes.
 const minSegments = 16
 
-// Run runs the I/O workers, the timer and the file syncs until ctx is done.
+// Run runs the I/O workers, the timer and the file syncs until ctx is done. It may be called again afterwards.
 func (m *Manager) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.store.Run(ctx) })
@@ -129,6 +134,21 @@ func (m *Manager) Close() error {
 // ClosedBytes returns the size of a partition's spill files if its queue is not open. That is the case before the
 // partition starts and after a disk error. It does no I/O.
 func (m *Manager) ClosedBytes(p route.Partition) int64 { return m.store.ClosedBytes(p) }
+
+// Closed returns the first offset in the spill files of each partition whose queue is not open.
+func (m *Manager) Closed() (map[route.Partition]route.Offset, error) { return m.store.Closed() }
+
+// Trim deletes the spill files that a committed checkpoint has passed. The partition's queue must not be open.
+func (m *Manager) Trim(p route.Partition, origin string, checkpoint route.Offset) error {
+	q, err := m.store.Queue(p, origin, checkpoint)
+	if err != nil {
+		return err
+	}
+	if q.Stats().Next > checkpoint {
+		return q.Close()
+	}
+	return q.Discard()
+}
 
 // SetAside moves a partition's spill files to the set-aside directory, where they are kept but never read. The
 // Partition must be closed.
@@ -206,17 +226,6 @@ func (m *Manager) list() []*Partition {
 		all = append(all, p)
 	}
 	return all
-}
-
-// commitCheckpoint commits the checkpoint of a partition that is about to spill.
-func (m *Manager) commitCheckpoint(ctx context.Context, source route.Partition, at route.Offset) error {
-	m.mu.Lock()
-	p := m.partitions[source]
-	m.mu.Unlock()
-	if p == nil {
-		return nil
-	}
-	return p.commitCheckpoint(ctx, at)
 }
 
 // setFull records whether the disk is full. It emits the disk_full event once, and does not repeat the event until a

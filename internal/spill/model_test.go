@@ -11,12 +11,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// expire makes the source delete the records that are acknowledged or on disk.
+// expire makes the source delete the records that are committed or on disk.
 func (r *rig) expire() {
 	r.lane.mu.Lock()
-	acked := r.lane.acked.Offset
+	stored := r.lane.stored
 	r.lane.mu.Unlock()
-	r.start = max(r.start, acked)
+	r.start = max(r.start, stored)
 	if s := r.stats(); s.Fresh == 0 { // a restart would lose the items that are only in memory
 		r.start = max(r.start, s.Next)
 	}
@@ -44,7 +44,7 @@ func (r *rig) waitIdle() {
 }
 
 // The lane must receive every record in order, under any sequence of outages. To make this harder, the source deletes
-// each record as soon as it is acknowledged or on disk.
+// each record as soon as it is committed or on disk.
 func TestAnyOrderOfOutages(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(12) {
@@ -59,7 +59,7 @@ func TestAnyOrderOfOutages(t *testing.T) {
 			r.join()
 			r.lane.targetUp()
 			for range 80 {
-				switch rng.IntN(9) {
+				switch rng.IntN(10) {
 				case 0, 1:
 					r.grow(1 + rng.IntN(15))
 				case 2:
@@ -77,6 +77,8 @@ func TestAnyOrderOfOutages(t *testing.T) {
 						r.fetch()
 					}
 				case 8:
+					r.lane.ackWithoutCommit()
+				case 9:
 					if rng.IntN(3) == 0 {
 						r.restart(rng.IntN(2) == 0)
 					}

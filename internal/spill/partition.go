@@ -1,7 +1,6 @@
 package spill
 
 import (
-	"context"
 	"encoding/binary"
 	"fmt"
 	"sync"
@@ -21,7 +20,6 @@ type Lane interface {
 	Extent(x route.LogOffsets)
 	Fail(generation uint32, f *route.PartitionError)
 	Flow() mirror.Flow
-	CommitThrough(ctx context.Context, at route.Offset) error
 }
 
 // RateLimiter applies the rate limits of a partition, with or without a lane. mirror.RateLimiter implements it.
@@ -85,6 +83,7 @@ type outflow struct {
 type inflow struct {
 	generation uint32         // incremented to invalidate in-flight fetches whose batches would go to disk
 	next       route.Position // next position to fetch: after all spilled batches, including those not written yet
+	acked      route.Position // the lane's checkpoint when spilling last started; see bufferLocked
 	waiting    []put          // fetched but not written yet
 	bytes      int64          // size of the batches in waiting
 	withheld   bool           // Want told the fetcher not to fetch, so the fetcher must be woken later
@@ -130,10 +129,28 @@ func (m *Manager) NewPartition(source route.Partition, origin string, limiter Ra
 // Origin returns the origin that was passed to NewPartition.
 func (p *Partition) Origin() string { return p.origin }
 
-// StartSpilling starts fetching to disk from a committed offset, before the partition has a lane.
-func (p *Partition) StartSpilling(at route.Position) error {
+// lockFiles acquires stepMu for a goroutine that is not an I/O worker. Thousands of partitions can start or stop at
+// once, so it also limits how many of them have files open.
+func (p *Partition) lockFiles() (unlock func()) {
+	p.manager.fileSlots <- struct{}{}
 	p.stepMu.Lock()
-	defer p.stepMu.Unlock()
+	return func() {
+		p.stepMu.Unlock()
+		<-p.manager.fileSlots
+	}
+}
+
+// StartSpilling starts fetching to disk before the partition has a lane. The position is the committed checkpoint or an
+// earlier one. Existing files are continued, because they may have started at a later checkpoint.
+func (p *Partition) StartSpilling(at route.Position) error {
+	defer p.lockFiles()()
+	first, err := p.manager.store.First(p.partition)
+	if err != nil {
+		return err
+	}
+	if first > at.Offset {
+		at = route.Position{Offset: first, LeaderEpoch: -1}
+	}
 	p.from = at.Offset
 	return p.spill(at)
 }
@@ -154,8 +171,7 @@ func (p *Partition) Hold(on bool) {
 // Open prepares the partition for a lane that starts at the given checkpoint. The lane will first receive any spilled
 // batches from that offset on. Nothing is delivered before Attach.
 func (p *Partition) Open(at route.Position) {
-	p.stepMu.Lock()
-	defer p.stepMu.Unlock()
+	defer p.lockFiles()()
 	p.from = at.Offset
 	if p.queue != nil && p.queue.Stats().Committed != at.Offset {
 		_ = p.closeQueue() // reopened below, at the lane's offset
@@ -164,7 +180,8 @@ func (p *Partition) Open(at route.Position) {
 		return
 	}
 
-	held, err := p.manager.store.Holds(p.partition)
+	first, err := p.manager.store.First(p.partition)
+	held := first != route.NoOffset
 	if err == nil && (held || p.diskOnly()) {
 		err = p.spill(at)
 	}
@@ -266,23 +283,6 @@ func epochOf(data []byte) int32 {
 func (p *Partition) Wake() {
 	p.wake()
 	p.manager.enqueue(p)
-}
-
-// commitTimeout limits a checkpoint commit, because the I/O worker serves no other partition in the meantime.
-const commitTimeout = 5 * time.Second
-
-// commitCheckpoint commits the lane's checkpoint. Without a lane there is nothing to commit, because spilling started
-// at a committed offset.
-func (p *Partition) commitCheckpoint(ctx context.Context, at route.Offset) error {
-	p.mu.Lock()
-	lane := p.lane
-	p.mu.Unlock()
-	if lane == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
-	defer cancel()
-	return lane.CommitThrough(ctx, at)
 }
 
 // Want implements fetcher.Lane. The lowest bits of the returned generation say whether the fetched batches go to the
@@ -399,7 +399,16 @@ func before(end route.Offset, batches []batch.Batch, next route.Position) ([]bat
 }
 
 // bufferLocked queues batches to be written to disk.
+//
+// Spilling starts at the committed checkpoint, so it first fetches records that the target already has. The next fetch
+// after those records uses the lane's leader epoch. The broker then reports a log that has diverged from the copied
+// records (KIP-320), as it would without spilling.
 func (p *Partition) bufferLocked(buffer *slab.Slab, batches []batch.Batch, next route.Position) {
+	if p.next.Offset < p.acked.Offset && next.Offset >= p.acked.Offset {
+		batches, next = before(p.acked.Offset, batches, next)
+		next.LeaderEpoch = p.acked.LeaderEpoch
+	}
+
 	fetched := put{first: p.next.Offset, next: next}
 	var records int64
 	bytes := p.bytes
@@ -418,7 +427,7 @@ func (p *Partition) bufferLocked(buffer *slab.Slab, batches []batch.Batch, next 
 		buffer.Retain(1)
 	}
 	p.limiter.Charge(records, p.bytes-bytes)
-	if next.Offset > p.next.Offset {
+	if next.Offset >= p.next.Offset {
 		p.next = next
 	}
 	if p.next.Offset > fetched.first {
@@ -505,8 +514,7 @@ func (p *Partition) postponeLocked(f *route.PartitionError) {
 // checkpoint covers them. They are moved to the set-aside directory if the source log has changed. Otherwise they are
 // kept.
 func (p *Partition) Close() error {
-	p.stepMu.Lock()
-	defer p.stepMu.Unlock()
+	defer p.lockFiles()()
 	p.mu.Lock()
 	lane := p.lane
 	changedAt := p.changedAt

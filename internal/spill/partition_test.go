@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
@@ -57,6 +58,78 @@ func TestRestartResumesFromDisk(t *testing.T) {
 	r.spill(60)
 	r.stop()
 	r.open("log")
+	r.join()
+	r.drain()
+	r.requireComplete(0)
+	require.Empty(t, r.eventsOf(events.SpillSetAside))
+}
+
+// Regression test: spilling began with a commit, which is impossible while the state is on the unavailable target.
+func TestUncommittedProgressSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	for name, memoryFirst := range map[string]bool{"disk": false, "memory first": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, func(cfg *Config) { cfg.Spill.MemoryFirst, cfg.Spill.Limits.MemoryCapacity = memoryFirst, 20 })
+			r.join()
+			r.grow(10)
+			r.drain()
+			committed := r.end
+
+			// The target returns twice for a moment, and the second time the lane gets its batches from the queue.
+			for _, batches := range []int{5, 60} {
+				r.grow(3)
+				r.lane.targetUp()
+				r.until("not all arrived", func() bool { return r.lane.position() == r.end })
+				r.lane.ackWithoutCommit()
+				r.spill(batches)
+			}
+			r.restart(false)
+			clear(r.lane.got)
+			r.drain()
+			r.requireComplete(committed)
+			require.Empty(t, r.lane.errs)
+			require.Empty(t, r.eventsOf(events.SpillSetAside))
+		})
+	}
+}
+
+// The source can detect a diverged log only if a fetch has the position of the last copied record.
+func TestSpillingFetchesAtTheAcknowledgedPosition(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.grow(3)
+	r.lane.targetUp()
+	r.until("not all arrived", func() bool { return r.lane.position() == r.end })
+	copied := route.Position{Offset: r.end, LeaderEpoch: 7} // the source now has another epoch there
+	r.lane.mu.Lock()
+	r.lane.acked = copied
+	r.lane.mu.Unlock()
+
+	r.grow(10)
+	r.lane.targetDown()
+	testkit.AwaitTrue(t, r.fetch, "spilling did not start")
+	at, _, _ := r.part.Want()
+	require.Equal(t, copied, at)
+}
+
+// A saved position can be older than the checkpoint at which the files start.
+func TestSpillingFromAnOldPositionContinuesTheFiles(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.join()
+	r.grow(10)
+	r.drain()
+	saved := Position{Topic: partition.Topic, Partition: partition.Partition, Origin: "log", Offset: perBatch}
+	require.NoError(t, r.manager.SavePositions([]Position{saved}))
+	r.spill(30)
+	r.stop()
+
+	r.open("log")
+	require.Equal(t, map[route.Partition]Position{partition: saved}, r.manager.Positions())
+	require.NoError(t, r.part.StartSpilling(route.Position{Offset: saved.Offset}))
+	r.spill(30)
 	r.join()
 	r.drain()
 	r.requireComplete(0)
@@ -129,14 +202,24 @@ func TestDiskFailureIsReportedOnceUntilRecovery(t *testing.T) {
 		first := r.part.lastFailure()
 		r.until("the disk was not retried", func() bool { return r.part.lastFailure().After(first) })
 		require.Len(t, r.eventsOf(events.SpillFailed), round+1)
-		require.Contains(t, r.part.LastError(), "orders-3")
+		code, reason := r.part.LastError()
+		require.Equal(t, status.SpillFailed, code)
+		require.Contains(t, reason, "orders-3")
 		require.NoError(t, os.Remove(blocker))
 		r.drain()
 		r.until("the spill was not deleted after the commit", func() bool { return r.onDisk() == route.NoOffset })
-		r.until("the error was not cleared", func() bool { return r.part.LastError() == "" })
+		r.until("the error was not cleared", r.shows(""))
 	}
 	r.requireComplete(0)
 	require.Empty(t, r.lane.errs)
+}
+
+// shows returns a condition that holds while the partition reports a code.
+func (r *rig) shows(want status.Code) func() bool {
+	return func() bool {
+		code, _ := r.part.LastError()
+		return code == want
+	}
 }
 
 // lastFailure returns the time of the latest disk error.
@@ -168,7 +251,9 @@ func TestFullDiskStopsFetching(t *testing.T) {
 	r.lane.targetDown()
 	r.until("no event", func() bool { return len(r.eventsOf(events.DiskFull)) == 1 })
 	require.Less(t, r.onDisk(), r.end)
+	r.until("the status does not show the full disk", r.shows(status.SpillFull))
 	r.drain()
+	r.until("the status still shows a full disk", r.shows(""))
 	r.requireComplete(0)
 	require.Empty(t, r.lane.errs)
 	require.Empty(t, r.eventsOf(events.SpillFailed))

@@ -110,14 +110,7 @@ func (l *fakeLane) Fail(generation uint32, f *route.PartitionError) {
 func (l *fakeLane) Flow() mirror.Flow {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return mirror.Flow{Acked: l.acked, Found: max(l.found, l.acked.Offset), Stored: l.stored, Faulted: l.faulted, Stalled: l.stalled, Free: 100}
-}
-
-func (l *fakeLane) CommitThrough(_ context.Context, at route.Offset) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.stored = max(l.stored, at)
-	return nil
+	return mirror.Flow{Acked: l.acked, Found: max(l.found, l.acked.Offset), Stored: l.stored, StoredEpoch: -1, Faulted: l.faulted, Stalled: l.stalled, Free: 100}
 }
 
 func (l *fakeLane) Charge(_, bytes int64) {
@@ -168,6 +161,14 @@ func (l *fakeLane) targetUp() {
 func (l *fakeLane) ack() {
 	l.mu.Lock()
 	l.acked, l.stored = l.at, l.at.Offset
+	l.mu.Unlock()
+	l.wake()
+}
+
+// ackWithoutCommit acknowledges all received batches while the state is unavailable.
+func (l *fakeLane) ackWithoutCommit() {
+	l.mu.Lock()
+	l.acked = l.at
 	l.mu.Unlock()
 	l.wake()
 }
@@ -230,6 +231,9 @@ func (r *rig) open(origin string) {
 	require.NoError(r.t, err)
 	r.lane.wake = r.part.Wake
 	r.lane.mu.Lock()
+	if r.lane.stored < r.lane.acked.Offset { // a process knows only the committed checkpoint
+		r.lane.acked = route.Position{Offset: r.lane.stored, LeaderEpoch: -1}
+	}
 	r.lane.at = r.lane.acked
 	r.lane.generation++
 	r.lane.mu.Unlock()

@@ -11,6 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/mirror"
 )
 
 // step does the pending disk work of a partition: it starts or stops spilling, writes fetched batches, passes spilled
@@ -52,7 +54,7 @@ func (p *Partition) step(ctx context.Context) {
 // transfer does the I/O of a step, and stops at the first error. The lane is nil until it is attached.
 func (p *Partition) transfer(ctx context.Context, lane Lane, spilling bool) error {
 	if spilling {
-		if err := p.write(ctx); err != nil {
+		if err := p.write(); err != nil {
 			return err
 		}
 	}
@@ -72,9 +74,10 @@ func (p *Partition) transfer(ctx context.Context, lane Lane, spilling bool) erro
 	return p.queue.Trim(lane.Flow().Stored)
 }
 
-// spillError is the latest error that keeps a partition from spilling: a disk error or a failed checkpoint commit.
+// spillError is the latest error that keeps a partition from spilling.
 type spillError struct {
-	reason string // "" if there is no error
+	code   status.Code // status.SpillFailed or status.SpillFull; "" if there is no error
+	reason string
 	at     time.Time
 }
 
@@ -89,8 +92,8 @@ func (p *Partition) failed(err error) {
 	_ = p.closeQueue()
 	now := time.Now()
 	p.mu.Lock()
-	firstError := p.lastErr.reason == ""
-	p.lastErr = spillError{reason: err.Error(), at: now}
+	firstError := p.lastErr.code != status.SpillFailed
+	p.lastErr = spillError{code: status.SpillFailed, reason: err.Error(), at: now}
 	p.retryAt = now.Add(p.manager.cfg.Retry)
 	p.mu.Unlock()
 	if firstError {
@@ -103,16 +106,16 @@ func (p *Partition) failed(err error) {
 func (p *Partition) clearOldError() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.lastErr.reason != "" && time.Since(p.lastErr.at) > recoveredAfter*p.manager.cfg.Retry {
+	if p.lastErr.code != "" && time.Since(p.lastErr.at) > recoveredAfter*p.manager.cfg.Retry {
 		p.lastErr = spillError{}
 	}
 }
 
-// LastError returns why the partition cannot spill, or "" if it can.
-func (p *Partition) LastError() string {
+// LastError returns why the partition cannot spill. Both results are empty if it can.
+func (p *Partition) LastError() (code status.Code, reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.lastErr.reason
+	return p.lastErr.code, p.lastErr.reason
 }
 
 // closeQueue closes the queue and keeps its files.
@@ -140,7 +143,7 @@ func (p *Partition) closeTake() {
 func (p *Partition) direct(lane Lane) error {
 	flow := lane.Flow()
 	if p.take != nil {
-		if err := p.commitAcked(flow.Acked.Offset); err != nil {
+		if err := p.commitAcked(flow); err != nil {
 			return err
 		}
 	}
@@ -160,17 +163,24 @@ func (p *Partition) direct(lane Lane) error {
 	if flow.Stalled.IsZero() || time.Since(flow.Stalled) < limits.OverflowTimeout {
 		return nil
 	}
-	if p.queue != nil && flow.Acked.Offset >= p.queue.Stats().Next {
-		return nil // the old spill files must be deleted first, and that needs a checkpoint commit
-	}
-	return p.spill(flow.Acked)
+	return p.spillFor(flow)
+}
+
+// spillFor starts spilling at the committed checkpoint of a lane, although the target may have acknowledged later
+// records. A restart resumes from that checkpoint, and must count the later records to find the first one that the target
+// lacks. No newer checkpoint can be committed first, because the state is usually on the target.
+func (p *Partition) spillFor(flow mirror.Flow) error {
+	p.mu.Lock()
+	p.acked = flow.Acked
+	p.mu.Unlock()
+	return p.spill(flow.StoredPosition())
 }
 
 // maxPutBytes is the target size of one write transaction. A lane may receive this much more than it requested.
 const maxPutBytes = 256 << 10
 
 // write writes the fetched batches to disk.
-func (p *Partition) write(ctx context.Context) error {
+func (p *Partition) write() error {
 	if p.queue == nil {
 		return p.reopen()
 	}
@@ -183,7 +193,7 @@ func (p *Partition) write(ctx context.Context) error {
 	var err error
 	for i := range puts {
 		if err == nil {
-			err = p.put(ctx, &puts[i])
+			err = p.put(&puts[i])
 		}
 		if puts[i].slab != nil {
 			puts[i].slab.Release()
@@ -207,6 +217,9 @@ func (p *Partition) write(ctx context.Context) error {
 
 	p.refetch()
 	if errors.Is(err, queue.ErrFull) {
+		p.mu.Lock()
+		p.lastErr = spillError{code: status.SpillFull, reason: err.Error(), at: time.Now()}
+		p.mu.Unlock()
 		p.manager.setFull(true, err.Error())
 		return nil
 	}
@@ -235,15 +248,14 @@ func (p *Partition) reopen() error {
 	if waiting {
 		return nil
 	}
-	at := route.Position{Offset: p.from, LeaderEpoch: -1}
 	if lane != nil {
-		at = lane.Flow().Acked
+		return p.spillFor(lane.Flow())
 	}
-	return p.spill(at)
+	return p.spill(route.Position{Offset: p.from, LeaderEpoch: -1})
 }
 
 // put writes one fetch response, in transactions of about maxPutBytes.
-func (p *Partition) put(ctx context.Context, fetched *put) error {
+func (p *Partition) put(fetched *put) error {
 	if p.manager.cfg.Spill.MemoryFirst && fetched.slab != nil {
 		// Without a copy, the queue would keep the whole fetch response in memory.
 		own := slab.Copy(fetched.slab, fetched.batches)
@@ -255,7 +267,7 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 	size := 0
 	txn := p.queue.Put()
 	flush := func() error {
-		if err := txn.Commit(ctx); err != nil {
+		if err := txn.Commit(); err != nil {
 			txn.Rollback()
 			return err
 		}
@@ -301,7 +313,7 @@ func (p *Partition) serve(ctx context.Context, lane Lane) error {
 			}
 		}
 		flow := lane.Flow()
-		if err := p.commitAcked(flow.Acked.Offset); err != nil {
+		if err := p.commitAcked(flow); err != nil {
 			return err
 		}
 		p.mu.Lock()
@@ -340,8 +352,13 @@ func (p *Partition) retake(generation uint32) error {
 	return nil
 }
 
-// commitAcked removes the items that the target has acknowledged from the queue.
-func (p *Partition) commitAcked(acked route.Offset) error {
+// commitAcked removes the items that the target has acknowledged from the queue. Items that are only in memory stay until
+// the checkpoint is committed, because the files must start with them if the queue overflows before that.
+func (p *Partition) commitAcked(flow mirror.Flow) error {
+	acked := flow.Acked.Offset
+	if p.queue.Stats().Fresh > 0 {
+		acked = flow.Stored
+	}
 	n := 0
 	for n < len(p.handed) && p.handed[n] <= acked {
 		n++

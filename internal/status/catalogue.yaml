@@ -812,7 +812,15 @@
   severity: warning
   summary: the spill files cannot be used
   remedy: >-
-    Free disk space or repair the directory in `worker.spill`. The records stay on {source} until then.
+    Correct the error that the message names. The worker retries by itself. Until then, new records are only on {source},
+    so raise its retention if necessary.
+- code: spill_full
+  condition: maintenance_needed
+  severity: warning
+  summary: the spill space is full, so new records are only on {source}
+  remedy: >-
+    If the message names a limit, raise it in `worker.spill` and restart the process. Otherwise enlarge the disk of
+    `worker.spill.dir`. Never delete spill files. Until then, or until {target} is back, raise the retention on {source}.
 
 # Facts that are not known yet, or no longer.
 - code: route_starting

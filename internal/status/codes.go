@@ -185,6 +185,7 @@ const (
 	PartitionPaused        Code = "partition_paused"
 	TopicPatternSuspicious Code = "topic_pattern_suspicious"
 	TopicStopped           Code = "topic_stopped"
+	SpillFull              Code = "spill_full"
 	SpillFailed            Code = "spill_failed"
 )
 

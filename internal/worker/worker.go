@@ -123,6 +123,13 @@ func New(settings *config.Route, deps Deps) (*Worker, error) {
 	return worker, nil
 }
 
+// SpillWithoutState spills until ctx ends, while the process waits for the state. It may open the spill directory, so the
+// caller must then call Mirror or CloseSpill.
+func (w *Worker) SpillWithoutState(ctx context.Context) { w.data.SpillWithoutState(ctx) }
+
+// CloseSpill closes the spill directory of a worker that does not run Mirror.
+func (w *Worker) CloseSpill() error { return w.data.CloseSpill() }
+
 // OpenSpill opens the spill directory. After it has succeeded, the caller must run Mirror, which closes the directory.
 func (w *Worker) OpenSpill() error { return w.data.OpenSpill() }
 

@@ -1,6 +1,8 @@
 package controlplane
 
 import (
+	"time"
+
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
@@ -10,6 +12,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 )
+
+// spillDelay is how long the partitions of a worker that may have spill files wait for it. The workers rejoin at different
+// times after an outage of the state, and a new leader does not know yet which of them have the only copy of some records.
+const spillDelay = time.Minute
 
 // ControllerConfig returns the configuration of the route's controller. cfg must be validated. mapping is nil if the
 // process does not know the topic mapping.
@@ -21,6 +27,10 @@ func ControllerConfig(cfg *config.Route, mapping *handler.Handler) controller.Co
 	out.Rebalance.Delay = rebalance.Delay.Duration()
 	out.Rebalance.MinInterval = rebalance.MinInterval.Duration()
 	out.Rebalance.SettleTime = rebalance.SettleTime.Duration()
+	if cfg.Worker.Spill.MaxBytes > 0 && !cfg.Coordination.OnDisk() {
+		out.Rebalance.DownDelay = spillDelay
+		out.Rebalance.SettleTime = max(out.Rebalance.SettleTime, spillDelay)
+	}
 	out.Rebalance.Threshold = rebalance.Threshold
 	out.Rebalance.Spares = cfg.Controller.StandbyWorkers
 	out.Lag.Interval = cfg.Controller.LagInterval.Duration()

@@ -67,7 +67,7 @@ func benchmark(b *testing.B, cold bool) {
 			first := route.Offset(n*items + i)
 			p.Add(Item{First: first, Next: first + 1, Data: block[i*benchBytes/items : (i+1)*benchBytes/items]})
 		}
-		require.NoError(b, p.Commit(b.Context()))
+		require.NoError(b, p.Commit())
 	}
 	require.NoError(b, q.log.sync())
 	written := time.Since(started)
@@ -150,7 +150,7 @@ func BenchmarkMemory(b *testing.B) {
 	for n := 0; b.Loop(); n++ {
 		p := q.Put()
 		p.Add(Item{First: route.Offset(n), Next: route.Offset(n + 1), Data: data})
-		require.NoError(b, p.Commit(b.Context()))
+		require.NoError(b, p.Commit())
 		_, err := take.Next()
 		require.NoError(b, err)
 		require.NoError(b, take.Commit(1))

@@ -110,8 +110,9 @@ func spillUntilKilled(t *testing.T) {
 	t.Helper()
 	const dir = "."
 	cfg := small("spill")
+	cfg.Limits.MemoryCapacity = 0 // the default of package spill
 	cfg.SyncInterval = 5 * time.Millisecond
-	s, err := Open(cfg, Deps{CommitCheckpoint: func(_ context.Context, _ route.Partition, at route.Offset) error { return store(dir, at) }})
+	s, err := Open(cfg, Deps{})
 	require.NoError(t, err)
 	q, err := s.Queue(orders, origin, checkpoint(t, dir))
 	require.NoError(t, err)
@@ -146,7 +147,7 @@ func spillUntilKilled(t *testing.T) {
 		for _, i := range items {
 			p.Add(i)
 		}
-		if err := p.Commit(t.Context()); err != nil {
+		if err := p.Commit(); err != nil {
 			panic(err)
 		}
 		if s := q.Stats(); s.Fresh == 0 && s.Overflow > 0 {

@@ -48,10 +48,13 @@ func TestDiskThatFailsIsNotWrittenToAgain(t *testing.T) {
 				require.ErrorIs(t, r.queue.log.sync(), broken)
 				r.store.disk.sync = (*os.File).Sync
 			} else {
+				var path string
 				r.store.disk.writeAt = func(f *os.File, _ []byte, _ int64) (int, error) {
-					return 0, errors.Join(broken, f.Close()) // so that the truncation fails too
+					path = f.Name()
+					return 0, errors.Join(broken, os.Rename(f.Name(), f.Name()+".moved")) // so that the truncation fails too
 				}
 				require.ErrorIs(t, r.put(source{}.item(next)), broken)
+				require.NoError(t, os.Rename(path+".moved", path))
 				r.store.disk.writeAt = (*os.File).WriteAt
 			}
 			require.Error(t, r.put(source{}.item(next)))

@@ -13,16 +13,17 @@ import (
 )
 
 // log is the segment files of one partition. Only one goroutine may append at a time. Others may read, sync and trim
-// concurrently.
+// concurrently. A file is open only during one read, write or sync, because a worker can have more partitions than the
+// process may open files.
 type log struct {
 	dir, origin string
 	disk        *disk
 
 	mu          sync.Mutex
-	segments    []segment            // oldest first; appends go to the last one if it is open and not corrupt
-	file        *os.File             // the last segment's file; if nil, the next append starts a new segment
-	appending   bool                 // an append is writing to file without holding mu, so trim must keep the last segment
-	unsynced    []*os.File           // files written since the last sync, which closes all but the current one
+	segments    []segment            // oldest first; appends go to the last one if it is appendable and not corrupt
+	appendable  bool                 // this log has created the last segment; if false, the next append starts a new segment
+	appending   bool                 // an append is writing to the last segment without holding mu, so trim must keep it
+	unsynced    []route.Offset       // the segments that were written since the last sync
 	newNames    bool                 // the directory has new entries since the last sync
 	written     route.Offset         // offset after the last append
 	safe        route.Offset         // offset up to which the files are synced
@@ -174,13 +175,12 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 
 	l.mu.Lock()
 	broken := l.broken
-	file := l.file
 	var last segment
 	if n := len(l.segments); n > 0 {
 		last = l.segments[n-1]
 	}
 	end := last.end + int64(len(buf))
-	fits := file != nil && !last.corrupt && l.written == first && end <= segmentBytes
+	fits := l.appendable && !last.corrupt && l.written == first && end <= segmentBytes
 	l.appending = fits && broken == nil
 	l.mu.Unlock()
 
@@ -191,7 +191,7 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 		return l.startSegment(buf, items)
 	}
 
-	err = l.write(file, buf, last.end)
+	err = l.write(last.base, 0, buf, last.end)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.appending = false
@@ -204,7 +204,7 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 	s.next = next
 	s.items += int64(len(items))
 	l.written = next
-	l.dirtyLocked(file)
+	l.dirtyLocked(last.base)
 	return nil
 }
 
@@ -217,20 +217,13 @@ func (l *log) startSegment(buf []byte, items []Item) error {
 	}
 
 	head := encodeHeader(l.origin, base)
-	path := l.path(base)
-	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return wrapFull(err)
-	}
-	if err := l.write(file, append(head, buf...), 0); err != nil {
-		// The incomplete file is removed even if it cannot be closed.
-		return errors.Join(err, file.Close(), os.Remove(path))
+	if err := l.write(base, os.O_CREATE|os.O_TRUNC, append(head, buf...), 0); err != nil {
+		return errors.Join(err, removeIfExists(l.path(base)))
 	}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.retireFileLocked()
-	l.file = file
+	l.appendable = true
 	l.newNames = true
 	l.written = next
 	l.segments = append(l.segments, segment{
@@ -239,36 +232,35 @@ func (l *log) startSegment(buf []byte, items []Item) error {
 		items: int64(len(items)),
 		end:   int64(len(head) + len(buf)),
 	})
-	l.dirtyLocked(file)
+	l.dirtyLocked(base)
 	return nil
 }
 
-// retireFileLocked stops appending to the current file. The next sync closes it. It cannot be closed here, because a
-// sync may be in progress. It must not be called while an append is writing to the file.
-func (l *log) retireFileLocked() {
-	if l.file != nil {
-		l.dirtyLocked(l.file)
-		l.file = nil
+func (l *log) dirtyLocked(base route.Offset) {
+	if !slices.Contains(l.unsynced, base) {
+		l.unsynced = append(l.unsynced, base)
 	}
 }
 
-func (l *log) dirtyLocked(f *os.File) {
-	if !slices.Contains(l.unsynced, f) {
-		l.unsynced = append(l.unsynced, f)
-	}
-}
-
-// write writes b at a byte position of a file. After an error it truncates the file to its previous size.
-func (l *log) write(f *os.File, b []byte, at int64) error {
+// write opens a segment with additional flags, and writes b at a byte position. After an error it truncates the file to
+// its previous size.
+func (l *log) write(base route.Offset, flags int, b []byte, at int64) error {
 	if !l.disk.space.TryReserve(int64(len(b))) {
 		return l.disk.full()
 	}
-	_, err := l.disk.writeAt(f, b, at)
+	f, err := os.OpenFile(l.path(base), os.O_WRONLY|flags, 0o600)
+	if err != nil {
+		l.disk.free(int64(len(b)))
+		return wrapFull(err)
+	}
+
+	_, err = l.disk.writeAt(f, b, at)
+	err = errors.Join(err, f.Close()) // a network file system can report a failed write only now
 	if err == nil {
 		return nil
 	}
 	l.disk.free(int64(len(b)))
-	if cut := f.Truncate(at); cut != nil {
+	if cut := os.Truncate(f.Name(), at); cut != nil {
 		l.mu.Lock()
 		l.broken = fmt.Errorf("truncate the file after a failed write: %w", cut)
 		l.mu.Unlock()
@@ -290,7 +282,7 @@ func (l *log) sync() error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
 	l.mu.Lock()
-	files := l.unsynced
+	bases := l.unsynced
 	names := l.newNames
 	written := l.written
 	l.unsynced = nil
@@ -298,8 +290,11 @@ func (l *log) sync() error {
 	l.mu.Unlock()
 
 	var errs []error
-	for _, f := range files {
-		errs = append(errs, l.disk.sync(f))
+	for _, base := range bases {
+		err := l.disk.syncPath(l.path(base))
+		if !errors.Is(err, os.ErrNotExist) { // trim has deleted the segment
+			errs = append(errs, err)
+		}
 	}
 	if names {
 		errs = append(errs, l.disk.syncPath(l.dir), l.disk.syncPath(filepath.Dir(l.dir)))
@@ -307,12 +302,6 @@ func (l *log) sync() error {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, f := range files {
-		if f != l.file && !slices.Contains(l.unsynced, f) { // no longer written to
-			errs = append(errs, f.Close())
-		}
-	}
-
 	if err := errors.Join(errs...); err != nil {
 		l.broken = fmt.Errorf("sync %s: %w", l.dir, err)
 		return l.broken
@@ -334,9 +323,7 @@ func (l *log) trim(at route.Offset) error {
 	}
 	gone := slices.Clone(l.segments[:n])
 	l.segments = slices.Delete(l.segments, 0, n)
-	if n > 0 && len(l.segments) == 0 {
-		l.retireFileLocked()
-	}
+	l.appendable = l.appendable && len(l.segments) > 0
 	l.mu.Unlock()
 
 	var errs []error
@@ -439,18 +426,12 @@ func (l *log) stats() (items, bytes int64, safe route.Offset) {
 	return items, bytes, l.safe
 }
 
-// close closes the files without syncing them.
-func (l *log) close() error {
+// close makes the log reject further appends. It waits for a sync that is in progress.
+func (l *log) close() {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.retireFileLocked()
-	var errs []error
-	for _, f := range l.unsynced {
-		errs = append(errs, f.Close())
-	}
 	l.unsynced = nil
 	l.broken = ErrClosed
-	return errors.Join(errs...)
 }

@@ -79,7 +79,7 @@ func (m *machine) put(n int) {
 	for _, i := range items {
 		p.Add(i)
 	}
-	if err := p.Commit(m.t.Context()); err != nil {
+	if err := p.Commit(); err != nil {
 		if ok := isOutOfSpace(err); !ok {
 			require.NoError(m.t, err)
 		}
@@ -144,9 +144,13 @@ func (m *machine) commit(share float64) {
 		return
 	}
 	n := int(share * float64(len(m.want.taken)))
+	inMemory := m.rig.queue.Stats().Fresh > 0
 	require.NoError(m.t, m.open.Commit(n))
 	if n > 0 {
 		m.want.committed = m.want.taken[n-1].Next
+		if inMemory { // see Take.Commit
+			m.want.stored = m.want.committed
+		}
 		m.want.taken = m.want.taken[n:]
 	}
 }
@@ -155,11 +159,8 @@ func (m *machine) end() {
 	if m.open == nil {
 		return
 	}
-	require.NoError(m.t, commitAll(m.open))
-	if n := len(m.want.taken); n > 0 {
-		m.want.committed = m.want.taken[n-1].Next
-	}
-	m.open, m.want.taken = nil, nil
+	m.commit(1)
+	m.rollBack()
 }
 
 func (m *machine) rollBack() {
@@ -187,10 +188,6 @@ func drawLimits(t *rapid.T, l Limits) Limits {
 // restart stops the store by calling stop, and reopens it at the stored checkpoint. Every item that was on disk must
 // still exist. Items that were only in memory are added again, starting at the end of the queue.
 func (m *machine) restart(stop func()) {
-	settled := m.rig.checkpoints
-	if len(settled) > 0 {
-		m.want.stored = max(m.want.stored, settled[len(settled)-1])
-	}
 	before := m.rig.queue.Stats()
 	m.rollBack()
 	stop()

@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -25,13 +24,13 @@ func (p *Put) Add(i Item) { p.items = append(p.items, i) }
 // Commit stores all items or none. The items go to disk if they do not fit into memory, or if the queue is already
 // overflowing. Commit never waits for space, because its goroutine also serves other partitions.
 //
-// It returns ErrFull, ErrTooLarge, ErrNotContiguous, ErrClosed, ErrEnded, the error of Deps.CommitCheckpoint, or an I/O
-// error. After an error the transaction is unchanged, and can be retried or rolled back.
-func (p *Put) Commit(ctx context.Context) error {
+// It returns ErrFull, ErrTooLarge, ErrNotContiguous, ErrClosed, ErrEnded or an I/O error. After an error the
+// transaction is unchanged, and can be retried or rolled back.
+func (p *Put) Commit() error {
 	if p.ended {
 		return ErrEnded
 	}
-	if err := p.q.commitPut(ctx, p.items); err != nil {
+	if err := p.q.commitPut(p.items); err != nil {
 		return err
 	}
 	p.ended = true
@@ -52,7 +51,7 @@ func (p *Put) Rollback() {
 	p.q.store.metrics.putRollbacks.Inc()
 }
 
-func (q *Queue) commitPut(ctx context.Context, items []Item) error {
+func (q *Queue) commitPut(items []Item) error {
 	q.putting.Lock()
 	defer q.putting.Unlock()
 	q.mu.Lock()
@@ -71,7 +70,7 @@ func (q *Queue) commitPut(ctx context.Context, items []Item) error {
 		return nil
 	}
 	if !q.toMemory(items) {
-		if err := q.toDisk(ctx, items); err != nil {
+		if err := q.toDisk(items); err != nil {
 			return err
 		}
 	}
@@ -105,11 +104,11 @@ func (q *Queue) toMemory(items []Item) (stored bool) {
 }
 
 // toDisk writes the items to disk, after first writing all items that are only in memory.
-func (q *Queue) toDisk(ctx context.Context, items []Item) error {
-	if err := q.writeFresh(ctx); err != nil {
+func (q *Queue) toDisk(items []Item) error {
+	if err := q.writeFresh(); err != nil {
 		return err
 	}
-	if err := q.append(ctx, items); err != nil {
+	if err := q.append(items); err != nil {
 		return err
 	}
 	q.mu.Lock()
@@ -126,7 +125,7 @@ const maxChunkBytes = 1 << 20
 
 // writeFresh writes to disk the items that are only in memory. The written items normally stay in memory as a cache.
 // They are not cached if an older item is only on disk.
-func (q *Queue) writeFresh(ctx context.Context) error {
+func (q *Queue) writeFresh() error {
 	for {
 		q.mu.Lock()
 		chunk := chunkOf(q.memory[len(q.memory)-q.order.fresh:])
@@ -137,7 +136,7 @@ func (q *Queue) writeFresh(ctx context.Context) error {
 		if len(chunk) == 0 {
 			return nil
 		}
-		err := q.append(ctx, chunk)
+		err := q.append(chunk)
 		q.mu.Lock()
 		if err == nil {
 			q.writtenLocked(chunk)
@@ -181,11 +180,10 @@ func (q *Queue) writtenLocked(chunk []Item) {
 }
 
 // append writes the items to disk as one transaction, and marks the queue as overflowing if it is not already.
-func (q *Queue) append(ctx context.Context, items []Item) error {
+func (q *Queue) append(items []Item) error {
 	first := items[0].First
 	q.mu.Lock()
 	closed := q.closed
-	committed := q.committed
 	full := int64(q.order.cached+q.order.disk+len(items)) > q.limits.OverflowCapacity
 	q.mu.Unlock()
 
@@ -198,11 +196,8 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 
 	if _, next := q.log.extent(); next != first {
 		// Some items were removed from the queue without ever being written to disk. Appending to the existing segment
-		// files would therefore leave a missing range, which would look like corruption. Instead, commit a
-		// checkpoint, delete the old files, and start a new file.
-		if err := q.commitCheckpoint(ctx, committed); err != nil {
-			return err
-		}
+		// files would therefore leave a missing range, which would look like corruption. Instead, delete the old
+		// files and start a new file. The committed checkpoint has passed them; see Take.Commit.
 		if err := q.log.trim(first); err != nil {
 			return fmt.Errorf("trim the spill files of %s: %w", q.partition, err)
 		}
@@ -218,17 +213,6 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 	q.mu.Unlock()
 	if started {
 		q.notify(Started, first, route.NoOffset, "", "")
-	}
-	return nil
-}
-
-// commitCheckpoint calls Deps.CommitCheckpoint to commit a checkpoint at or after an offset.
-func (q *Queue) commitCheckpoint(ctx context.Context, at route.Offset) error {
-	if q.store.deps.CommitCheckpoint == nil {
-		return nil
-	}
-	if err := q.store.deps.CommitCheckpoint(ctx, q.partition, at); err != nil {
-		return fmt.Errorf("commit the checkpoint of %s before spilling: %w", q.partition, err)
 	}
 	return nil
 }

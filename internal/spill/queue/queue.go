@@ -151,7 +151,7 @@ func (q *Queue) Trim(at route.Offset) error {
 	return nil
 }
 
-// Close rolls back the open read transaction, frees the queue's memory, and syncs and closes its files. The files stay
+// Close rolls back the open read transaction, frees the queue's memory, and syncs its files. The files stay
 // on disk.
 func (q *Queue) Close() error {
 	q.mu.Lock()
@@ -178,8 +178,8 @@ func (q *Queue) Close() error {
 	q.slots = 0
 	q.order = order{disk: q.order.cached + q.order.disk}
 	q.mu.Unlock()
-	// The log is closed even if the sync fails.
-	err := errors.Join(q.log.sync(), q.log.close())
+	err := q.log.sync()
+	q.log.close()
 	q.store.remove(q)
 	return err
 }

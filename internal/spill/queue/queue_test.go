@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,7 +28,6 @@ func TestPutGoesToDiskWhenMemoryIsFull(t *testing.T) {
 	require.True(t, s.Overflowing)
 	require.Equal(t, []int{5, 4, 5, 0}, []int{s.Items, s.Memory, s.Overflow, s.Fresh}, "the items in memory are now also on disk")
 	next = r.fill(next, 20)
-	require.Equal(t, []route.Offset{10}, r.checkpoints, "the checkpoint was stored before the first write")
 	require.Equal(t, []Kind{Started}, r.kinds())
 	lost, at := r.take()
 	require.Empty(t, lost)
@@ -225,12 +226,12 @@ func TestFailedPutCanBeTriedAgain(t *testing.T) {
 	next := r.fill(0, 4)
 	p := r.queue.Put()
 	p.Add(source{}.item(next))
-	r.commitErr = context.Canceled
-	require.ErrorIs(t, p.Commit(t.Context()), context.Canceled)
+	r.store.disk.writeAt = func(*os.File, []byte, int64) (int, error) { return 0, os.ErrPermission }
+	require.ErrorIs(t, p.Commit(), os.ErrPermission)
 	_, at := r.take()
 	require.Equal(t, next, at)
-	require.NoError(t, p.Commit(t.Context()))
-	require.ErrorIs(t, p.Commit(t.Context()), ErrEnded)
+	require.NoError(t, p.Commit())
+	require.ErrorIs(t, p.Commit(), ErrEnded)
 	p.Rollback()
 	require.Zero(t, count(r.store.metrics.putRollbacks))
 }
@@ -251,23 +252,16 @@ func TestOffsetsMustBeContiguous(t *testing.T) {
 	require.NoError(t, r.put(Item{First: 5, Next: 9}), "an item may be empty")
 }
 
-func TestOverflowWaitsForTheCheckpoint(t *testing.T) {
+func TestFilesRestartAfterItemsThatWereOnlyInMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, small(t.TempDir()), 0)
-	next := r.fill(0, 4)
-	r.commitErr = errors.New("the store is unreachable")
-	require.ErrorIs(t, r.put(source{}.item(next)), r.commitErr)
-	require.Zero(t, r.queue.Stats().Overflow)
-	r.commitErr = nil
-	next = r.fill(next, 1)
+	next := r.fill(0, 5)
 	_, at := r.take()
 	require.Equal(t, next, at)
-	require.Equal(t, []route.Offset{0}, r.checkpoints)
 	next = r.fill(next, 4) // these items stay in memory, so their offsets are missing from the files
 	begins := next
 	r.take()
 	next = r.fill(next, 5)
-	require.Equal(t, []route.Offset{0, begins}, r.checkpoints, "a new log starts after the missing range")
 	first, _ := r.queue.log.extent()
 	require.Equal(t, begins, first)
 	_, at = r.take()
@@ -370,7 +364,7 @@ func TestCloseUnregistersMetrics(t *testing.T) {
 	for _, i := range (source{}).items(0, 6) {
 		p.Add(i)
 	}
-	require.NoError(t, p.Commit(t.Context()))
+	require.NoError(t, p.Commit())
 	errs, err := testutil.GatherAndLint(reg)
 	require.NoError(t, err)
 	require.Empty(t, errs)
@@ -389,15 +383,15 @@ func TestDroppedItemsStayTakenAndCanBeReadAgain(t *testing.T) {
 	cfg := small(t.TempDir())
 	cfg.Limits.MemoryCapacity = 0
 	r := newRig(t, cfg, 10)
-	held, err := r.store.Holds(orders)
+	first, err := r.store.First(orders)
 	require.NoError(t, err)
-	require.False(t, held)
+	require.Equal(t, route.NoOffset, first)
 	_, err = r.queue.Last()
 	require.ErrorIs(t, err, ErrEmpty)
 	next := r.fill(10, 8)
-	held, err = r.store.Holds(orders)
+	first, err = r.store.First(orders)
 	require.NoError(t, err)
-	require.True(t, held)
+	require.NotEqual(t, route.NoOffset, first)
 	last, err := r.queue.Last()
 	require.NoError(t, err)
 	require.Equal(t, next, last.Next)
@@ -416,4 +410,31 @@ func TestDroppedItemsStayTakenAndCanBeReadAgain(t *testing.T) {
 	lost, at := r.take()
 	require.Empty(t, lost)
 	require.Equal(t, next, at)
+}
+
+// Regression test: each queue kept a file open for writing and one for reading, so many partitions used up the open files.
+func TestQueuesKeepNoFileOpen(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("the test reads /proc")
+	}
+	cfg := small(t.TempDir())
+	cfg.Limits.MemoryCapacity = 0
+	r := newRig(t, cfg, 0)
+	r.fill(0, 20)
+	take, err := r.queue.Take()
+	require.NoError(t, err)
+	_, err = take.Next()
+	require.NoError(t, err)
+
+	descriptors, err := filepath.Glob("/proc/self/fd/*")
+	require.NoError(t, err)
+	var open []string
+	for _, descriptor := range descriptors {
+		path, _ := os.Readlink(descriptor) // another test may have closed it
+		if strings.HasPrefix(path, cfg.Dir+"/") {
+			open = append(open, filepath.Base(path))
+		}
+	}
+	require.Equal(t, []string{"lock"}, open)
 }

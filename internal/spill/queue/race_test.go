@@ -110,7 +110,7 @@ func putAll(t *testing.T, q *Queue, alloc func(int) ([]byte, Holder), items int)
 			p.Rollback()
 			continue
 		}
-		if err := p.Commit(t.Context()); err != nil {
+		if err := p.Commit(); err != nil {
 			t.Error(err)
 			return
 		}

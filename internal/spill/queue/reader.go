@@ -15,8 +15,7 @@ type reader struct {
 	log   *log
 	alloc func(n int) ([]byte, Holder)
 
-	in   bool     // the reader is in the segment that starts at base
-	file *os.File // the segment's file; nil if the file is missing
+	in   bool // the reader is in the segment that starts at base
 	base route.Offset
 	off  int64        // byte position of the next frame
 	next route.Offset // first offset of the next frame
@@ -35,12 +34,19 @@ func (r *reader) seek(offset route.Offset) error {
 	if !ok {
 		return io.EOF
 	}
-	if err := r.enter(s); err != nil {
+	r.enter(s)
+	r.skip = offset
+	file, err := os.Open(r.log.path(s.base))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil // the next read reports the corruption
+	}
+	if err != nil {
 		return err
 	}
-	r.skip = offset
+	defer file.Close()
+
 	for r.next < offset && r.off < s.end {
-		fr, err := readFrame(r.file, r.off, s.end, r.next)
+		fr, err := readFrame(file, r.off, s.end, r.next)
 		switch {
 		case isCorrupt(err):
 			return nil // the next read reports the corruption
@@ -54,24 +60,14 @@ func (r *reader) seek(offset route.Offset) error {
 	return nil
 }
 
-// enter opens a segment. It does not check the header again, because each frame has its own checksums. A missing file
-// is reported as corruption of the whole segment.
-func (r *reader) enter(s segment) error {
-	r.close()
-	f, err := os.Open(r.log.path(s.base))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
+// enter moves to the start of a segment. It does not check the header again, because each frame has its own checksums.
+func (r *reader) enter(s segment) {
+	r.drop()
 	r.in = true
 	r.base = s.base
 	r.off = int64(headerFixed + len(r.log.origin) + 4)
 	r.next = s.base
 	r.seen = 0
-	if err != nil {
-		return r.skipRest(s, err)
-	}
-	r.file = f
-	return nil
 }
 
 // skipRest skips the unreadable remainder of a segment and returns the lost range. Every reader gets the same range,
@@ -129,10 +125,16 @@ func (r *reader) load() error {
 		return io.EOF
 	}
 
-	if r.file == nil {
-		return r.skipRest(*seg, os.ErrNotExist)
+	file, err := os.Open(r.log.path(seg.base))
+	if errors.Is(err, os.ErrNotExist) {
+		return r.skipRest(*seg, err)
 	}
-	fr, err := readFrame(r.file, r.off, seg.end, r.next)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+
+	fr, err := readFrame(file, r.off, seg.end, r.next)
 	if err != nil {
 		if !isCorrupt(err) {
 			return err
@@ -141,7 +143,7 @@ func (r *reader) load() error {
 	}
 
 	body, hold := r.alloc(int(fr.size))
-	items, err := readBody(r.file, r.off, fr, body)
+	items, err := readBody(file, r.off, fr, body)
 	if err != nil {
 		Item{Hold: hold}.release()
 	}
@@ -154,7 +156,7 @@ func (r *reader) load() error {
 		r.pass(fr)
 		return c
 	case err != nil:
-		return fmt.Errorf("read %s: %w", r.file.Name(), err)
+		return fmt.Errorf("read %s: %w", file.Name(), err)
 	}
 
 	r.items = items
@@ -166,24 +168,13 @@ func (r *reader) load() error {
 // advance moves from the end of a segment to the following segment, and reports any offsets that are missing between
 // them.
 func (r *reader) advance(following segment) error {
-	var missing *Corruption
 	if r.next < following.base {
-		missing = r.corruption(following.base, 0, errFrameHeader)
-	}
-	err := r.enter(following)
-	var gone *Corruption
-	switch {
-	case missing == nil && err == nil:
-		return r.load()
-	case missing != nil && errors.As(err, &gone):
-		missing.Next = gone.Next
-		missing.items = gone.items
+		missing := r.corruption(following.base, 0, errFrameHeader)
+		r.enter(following)
 		return missing
-	case missing != nil && err == nil:
-		return missing
-	default:
-		return err
 	}
+	r.enter(following)
+	return r.load()
 }
 
 // offset returns the first offset of the next item.
@@ -231,12 +222,8 @@ func (r *reader) drop() {
 	r.hold = nil
 }
 
-// close closes the current segment.
+// close leaves the current segment.
 func (r *reader) close() {
 	r.drop()
-	if r.file != nil {
-		_ = r.file.Close() // the file was only read
-	}
 	r.in = false
-	r.file = nil
 }

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
@@ -55,11 +54,9 @@ type rig struct {
 	store *Store
 	queue *Queue
 
-	mu          sync.Mutex
-	notices     []Notice
-	checkpoints []route.Offset
-	commitErr   error // returned by CommitCheckpoint
-	noSync      bool  // skip fsync, because the test simulates no power failure
+	mu      sync.Mutex
+	notices []Notice
+	noSync  bool // skip fsync, because the test simulates no power failure
 }
 
 var orders = route.Partition{Topic: "orders", Partition: 3}
@@ -87,7 +84,7 @@ func newRig(t testing.TB, cfg Config, from route.Offset) *rig {
 func (r *rig) open(from route.Offset) {
 	r.t.Helper()
 	var err error
-	r.store, err = Open(r.cfg, Deps{Route: "r", Notify: r.notify, CommitCheckpoint: r.commitCheckpoint})
+	r.store, err = Open(r.cfg, Deps{Route: "r", Notify: r.notify})
 	require.NoError(r.t, err)
 	if r.noSync {
 		r.store.disk.sync = func(*os.File) error { return nil }
@@ -100,15 +97,6 @@ func (r *rig) notify(n Notice) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.notices = append(r.notices, n)
-}
-
-func (r *rig) commitCheckpoint(_ context.Context, _ route.Partition, at route.Offset) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.commitErr == nil {
-		r.checkpoints = append(r.checkpoints, at)
-	}
-	return r.commitErr
 }
 
 // kinds returns the kinds of the notices so far.
@@ -132,9 +120,7 @@ func (r *rig) crash() {
 		if q.take != nil {
 			q.take.Rollback()
 		}
-		if err := q.log.close(); !errors.Is(err, os.ErrClosed) { // a test may have closed the file already
-			require.NoError(r.t, err)
-		}
+		q.log.close()
 		r.store.remove(q)
 	}
 	require.NoError(r.t, r.store.Close())
@@ -157,7 +143,7 @@ func (r *rig) put(items ...Item) error {
 	for _, i := range items {
 		p.Add(i)
 	}
-	err := p.Commit(r.t.Context())
+	err := p.Commit()
 	if err != nil {
 		p.Rollback()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -31,11 +32,6 @@ type Deps struct {
 	// Notify receives the notices. It is called on the goroutine that detects the condition, without Queue.mu or
 	// Store.mu held.
 	Notify func(Notice)
-
-	// CommitCheckpoint commits a partition's checkpoint at or after an offset. The queue calls it before creating the
-	// first segment file at that offset. This ensures that there is no missing range between the committed checkpoint
-	// and the files. If it returns an error, Put.Commit fails.
-	CommitCheckpoint func(ctx context.Context, p route.Partition, at route.Offset) error
 
 	// Alloc returns a buffer of n bytes for reading items, with one reference that belongs to the caller.
 	Alloc func(n int) ([]byte, Holder)
@@ -164,13 +160,16 @@ func PartitionsIn(dir string) ([]route.Partition, error) {
 	return found, nil
 }
 
-// Holds reports whether a partition has files in the directory.
-func (s *Store) Holds(p route.Partition) (bool, error) {
+// First returns the first offset in a partition's files, or route.NoOffset if it has none.
+func (s *Store) First(p route.Partition) (route.Offset, error) {
 	bases, err := segments(s.dir(p))
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
+	switch {
+	case len(bases) > 0:
+		return bases[0], nil
+	case errors.Is(err, os.ErrNotExist):
+		return route.NoOffset, nil
 	}
-	return len(bases) > 0, err
+	return route.NoOffset, err
 }
 
 // ClosedBytes returns the size of a partition's files while its queue is not open, and otherwise 0. It does no I/O.
@@ -178,6 +177,25 @@ func (s *Store) ClosedBytes(p route.Partition) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.closed[p]
+}
+
+// Closed returns the first offset in the files of each partition whose queue is not open.
+func (s *Store) Closed() (map[route.Partition]route.Offset, error) {
+	s.mu.Lock()
+	closed := slices.Collect(maps.Keys(s.closed))
+	s.mu.Unlock()
+
+	firsts := map[route.Partition]route.Offset{}
+	for _, p := range closed {
+		first, err := s.First(p)
+		if err != nil {
+			return nil, err
+		}
+		if first != route.NoOffset {
+			firsts[p] = first
+		}
+	}
+	return firsts, nil
 }
 
 // measure records the size of the files of a queue that is not open.
@@ -301,7 +319,7 @@ func (q *Queue) Discard() error {
 	err := q.Close()
 	_, next := q.log.extent()
 	// Every step runs after an error too, to free as much disk space as possible.
-	return errors.Join(err, q.log.trim(next), removeEmpty(q.store.dir(q.partition)))
+	return errors.Join(err, q.log.trim(next), removeIfExists(q.store.dir(q.partition)))
 }
 
 // SetAside closes the queue and moves its files to the set-aside directory.
@@ -331,7 +349,7 @@ func (s *Store) SetAside(partition route.Partition, reason string) error {
 	if open {
 		return fmt.Errorf("%s: %w", partition, ErrBusy)
 	}
-	if held, err := s.Holds(partition); err != nil || !held {
+	if first, err := s.First(partition); first == route.NoOffset {
 		return err
 	}
 	defer s.measure(partition)
@@ -349,8 +367,9 @@ func (s *Store) SetAside(partition route.Partition, reason string) error {
 	return nil
 }
 
-func removeEmpty(dir string) error {
-	err := os.Remove(dir)
+// removeIfExists removes a file or an empty directory.
+func removeIfExists(path string) error {
+	err := os.Remove(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

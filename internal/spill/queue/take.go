@@ -150,6 +150,9 @@ func (t *Take) HasBuffered() bool {
 
 // Commit removes the first count taken items from the queue and frees their memory. The transaction stays open. It returns
 // ErrEnded if the transaction has ended, and panics if fewer than count items are taken.
+//
+// Remove an item that is only in memory (Stats.Fresh) only after a committed checkpoint has passed it. Later files start
+// after that item, and must continue from the checkpoint.
 func (t *Take) Commit(count int) error {
 	queue := t.q
 	queue.mu.Lock()

@@ -40,6 +40,7 @@ var storedTypes = map[string][]string{
 	"internal/clientswitch":   {"Directive"},
 	"internal/coordination":   {"Route", "StoredRoutes", "storedTopic", "storedCommand", "storedWorker", "storedView"},
 	"internal/gateway":        {"stateRecord"},
+	"internal/spill":          {"Position"},
 	"internal/state":          {"Snapshot"},
 	"internal/topicconfig":    {"Holding"},
 	"offsets":                 {"Gap", "Owner"},

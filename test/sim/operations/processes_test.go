@@ -227,15 +227,6 @@ func TestRunReportsTopicsThatOnlyAFollowerSelects(t *testing.T) {
 	})
 }
 
-func TestRunWarnsAboutSpillingWithTheStateOnTheTarget(t *testing.T) {
-	simulate(t, func(t *testing.T, d *deployment) {
-		d.a.create("orders")
-		d.start("--topics orders" + d.config("worker: {spill: {max_bytes: 64MiB, dir: '"+t.TempDir()+"'}}"))
-		d.awaitProbe("/readyz")
-		d.awaitLog("cannot spill", 1)
-	})
-}
-
 // A rollout continues when /startupz of the new pod succeeds. If that happened with a wrong address, the rollout would
 // replace every process that works.
 func TestProcessWithAWrongAddressNeverStarts(t *testing.T) {
