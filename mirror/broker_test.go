@@ -63,8 +63,8 @@ type cluster struct {
 	replicas [3]*replica
 	leader   *replica
 	epoch    int
-	// aged is true if the records are older than producer.id.expiration.ms. The simulation expires their producer IDs
-	// only while no batch is being sent. A real broker also expires the IDs when it restarts. It may then accept a
+	// aged is true if the records are older than producer.id.expiration.ms. With several owners, the simulation expires
+	// their producer IDs only while no batch is being sent. A real broker also expires the IDs when it restarts. It may then accept a
 	// duplicate batch from a second, previously idle worker (ADR 10).
 	aged bool
 	// appendTime is true if the topic has message.timestamp.type=LogAppendTime.

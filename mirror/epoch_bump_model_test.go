@@ -21,8 +21,10 @@ func (w *world) bumpExpected(a EpochBump) bool {
 		return w.variant.rejections
 	case RecordsDeleted:
 		return w.variant.truncates
+	case Compacted:
+		return w.variant.compacts
 	case Uncounted:
-		return a.ProducerID < 0 // a former owner with at-least-once delivery
+		return w.variant.compacts || a.ProducerID < 0 // or a former owner with at-least-once delivery
 	case Recreated, Diverged, CopyAgain, Lost, ProducerIDForgotten, RecreatedWithoutID:
 	}
 	return false
@@ -47,7 +49,7 @@ func (w *world) restart(o *owner) {
 	}
 	w.kill(i)
 	at := w.store.now
-	if w.bumpExpected(a) && a.ProducerEpoch == at.ProducerEpoch && a.At == at.SourceOffset && !dies() {
+	if w.bumpExpected(a) && a.ProducerEpoch == at.ProducerEpoch && (a.At == at.SourceOffset || w.variant.compacts && a.Cause == Uncounted) && !dies() {
 		at = w.skip(at, a)
 		if !w.variant.sameEpoch {
 			at.ProducerEpoch++
@@ -62,6 +64,9 @@ func (w *world) restart(o *owner) {
 
 // skip moves a checkpoint past the skipped records.
 func (w *world) skip(at offsets.Checkpoint, a EpochBump) offsets.Checkpoint {
+	if w.variant.compacts {
+		return at
+	}
 	if a.Cause == RecordsDeleted {
 		at.SourceOffset = a.To
 		at.TargetOffset = cmp.Or(a.End, at.TargetOffset)
@@ -118,7 +123,7 @@ func (w *world) failIfDeleted(o *owner) bool {
 func (w *world) collectEvents(o *owner) {
 	// Check for false reports of another producer, except when the source deletes records. In that scenario a new
 	// worker can expect the wrong target offset.
-	if o.lane.report.has(condForeign) && w.foreignWrites == 0 && !w.variant.truncates {
+	if o.lane.report.has(condForeign) && w.foreignWrites == 0 && !w.variant.truncates && !w.variant.compacts {
 		broken("foreign_writer was reported although there is no other writer")
 	}
 	if !w.variant.truncates {

@@ -169,8 +169,8 @@ func (l *Lane) stoppedLocked() bool { return l.phase != phaseRunning || l.stopRe
 
 // resetLocked discards all queued batches and fetches again from the checkpoint. No batch may be in flight.
 //
-// A reset is always safe, because the sequences follow from the checkpoint and the source log: the lane gives each
-// record the same sequence again.
+// A reset is always safe, because the sequences follow from the checkpoint and the source log. The lane gives each
+// record the same sequence again, unless the source is compacted (see exclusive.go).
 func (l *Lane) resetLocked() {
 	c := &l.pos.checkpoint
 	l.out.reset(c.Sequence)
@@ -196,7 +196,7 @@ func (l *Lane) close() <-chan struct{} {
 // unknown. If they succeed, the checkpoint covers that request. Otherwise the next owner must compare its records with the
 // source, where compaction may have removed them by then.
 func (l *Lane) retriesInDrainLocked() bool {
-	maySend := l.phase == phaseDraining && l.stopReasons == 0 && !l.pos.bumpRequested()
+	maySend := l.phase == phaseDraining && l.stopReasons == 0 && !l.pos.bumpRequested() && !l.needsExclusiveEpochLocked()
 	return maySend && l.out.outcomeUnknown(l.pos.checkpoint.Sequence)
 }
 

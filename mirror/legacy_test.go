@@ -48,7 +48,7 @@ func TestRemovedTombstoneInACompressedLegacyMessageIsNoticed(t *testing.T) {
 		for _, numbers := range tc.messages {
 			r.feedEncoded(compressedLegacyMessage(t, numbers))
 		}
-		require.NotEmpty(t, r.sendAll(), name)
+		require.Equal(t, tc.compacted, len(r.sendAll()) == 0, name) // a compacted range needs an exclusive epoch
 		require.Equal(t, tc.compacted, r.commit().Continuity.CompactedMs > 0, name)
 	}
 }

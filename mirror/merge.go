@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"cmp"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,9 +21,11 @@ const (
 	smallBatchBytes = 2 << 10
 	// smallRequestBytes is the size below which slow Produce requests limit the throughput. See smallBytes.
 	smallRequestBytes = 32 << 10
-	// smallUnpipelinedBytes replaces smallRequestBytes with at-least-once delivery, where each partition sends only
-	// one batch per round trip.
+	// smallUnpipelinedBytes limits the size of a small batch in a partition that sends only one batch per round trip. Such a
+	// partition has a backlog if it buffers this many bytes.
 	smallUnpipelinedBytes = 128 << 10
+	// mergeBytesPerSecond is about the rate at which one core merges compressed batches. See unpipelinedSmallBytes.
+	mergeBytesPerSecond = 50 << 20
 	// distantLatency is the acknowledgement latency from which requests are slow even without replication.
 	distantLatency = 20 * time.Millisecond
 	// maxMergeRatio limits the decoding work: a batch that decompresses to more than this many times the size limit of
@@ -39,6 +43,13 @@ func smallBytes(slowBacklogs int) int {
 		return smallBatchBytes
 	}
 	return max(smallBatchBytes, smallRequestBytes/slowBacklogs)
+}
+
+// unpipelinedSmallBytes is smallBytes for the partitions that have a backlog, and send one batch per round trip. Their
+// batches are merged only if that is faster than sending them raw, which depends on the round-trip time.
+func unpipelinedSmallBytes(roundTrip time.Duration, backlogs int) int {
+	share := int(mergeBytesPerSecond*roundTrip.Seconds()) / backlogs
+	return min(max(smallBatchBytes, share), smallUnpipelinedBytes)
 }
 
 // mergeRule selects the batches that are merged. The zero value merges nothing.
@@ -80,19 +91,25 @@ type merging struct {
 	backlogs  *atomic.Int32 // see Stream.backlogs
 }
 
-// mergeRuleLocked returns the rule for the batches that are prepared now.
+// mergeRuleLocked returns the rule for the fetched batches.
 func (l *Lane) mergeRuleLocked() mergeRule {
 	m := &l.merging
+	rule := mergeRule{small: smallBatchBytes, maxBytes: m.maxBytes, from: m.from, keepHoles: l.keepsHolesLocked()}
+	first := slices.IndexFunc(l.in.entries, func(e entry) bool { return len(e.batch) > 0 })
+	if first >= 0 && !l.out.pipelines(l.in.entries[first].batch) {
+		m.setBacklog(m.maxBytes > 0 && l.mem.held >= smallUnpipelinedBytes)
+		if m.backlog { // a whole fetch is prepared before the first response, so an unknown target counts as distant
+			rule.small = unpipelinedSmallBytes(cmp.Or(l.meter.minAck, distantLatency), int(m.backlogs.Load()))
+		}
+		return rule
+	}
+
 	slow := l.plan.Replicated || l.meter.minAck >= distantLatency
-	l.merging.setBacklog(slow && m.maxBytes > 0 && l.mem.held >= int64(m.maxBytes))
-	if m.backlog && !l.out.idempotent() {
-		return mergeRule{small: smallUnpipelinedBytes, maxBytes: m.maxBytes, from: m.from}
-	}
-	backlogs := 0
+	m.setBacklog(slow && m.maxBytes > 0 && l.mem.held >= int64(m.maxBytes))
 	if m.backlog {
-		backlogs = int(m.backlogs.Load())
+		rule.small = smallBytes(int(m.backlogs.Load()))
 	}
-	return mergeRule{small: smallBytes(backlogs), maxBytes: m.maxBytes, from: m.from, keepHoles: l.keepsHolesLocked()}
+	return rule
 }
 
 // setBacklog adds the lane to, or removes it from, the count of lanes that have a backlog and slow requests.

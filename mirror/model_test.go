@@ -60,7 +60,7 @@ func newWorld(t testing.TB, seed uint64, v variant) *world {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	w := &world{t: t, rng: rng, clock: time.Unix(1_700_000_000, 0), variant: v}
 	w.target = newCluster(rng, func() time.Time { return w.clock })
-	w.target.broken, w.target.aged = broken, seed%3 == 1
+	w.target.broken, w.target.aged = broken, seed%3 == 1 && !v.compacts
 	w.target.respond = respond
 	w.target.noSpanning = true
 	w.target.markerFault = func() bool { return v.markerFaults && rng.IntN(15) == 0 }
@@ -117,6 +117,12 @@ func (w *world) grow(n int) {
 			s.next = next + 1 + route.Offset(w.rng.IntN(3))
 		} else {
 			m := batchSpec{base: next, epoch: s.epoch}
+			switch {
+			case w.variant.compacts:
+				m.later = w.clock.UnixMilli() + int64(next)
+			case w.variant.aligned && !w.target.aged: // old records are not pipelined
+				m.later = w.clock.UnixMilli()
+			}
 			if w.rng.IntN(6) == 0 && !w.variant.truncates {
 				m.base += 2 // offsets removed by compaction
 			}
@@ -146,6 +152,9 @@ func (w *world) start(at offsets.Checkpoint) {
 	if plan.Align = w.variant.aligned; plan.Align && !w.target.aged {
 		plan.KeepAppendTime = true // only a target with CreateTime shows duplicates
 	}
+	if w.variant.compacts {
+		plan.KeepAppendTime = true
+	}
 	if w.rng.IntN(3) == 0 {
 		plan.MaxBatchBytes = batch.HeaderSize + 40
 	} else if w.rng.IntN(2) == 0 {
@@ -161,6 +170,9 @@ func (w *world) start(at offsets.Checkpoint) {
 
 // check verifies that a commit covers only replicated records.
 func (w *world) check(c offsets.Checkpoint) {
+	if w.variant.compacts {
+		return // see checkKeys
+	}
 	w.checkMap(c, c.SourceOffset-2)
 	if w.variant.aligned {
 		w.shiftedRecords(c)
@@ -227,7 +239,9 @@ func (w *world) serve() {
 	if len(w.conns) == 0 {
 		return
 	}
-	if c := w.conns[w.rng.IntN(len(w.conns))]; !c.busy && len(c.pending) > 0 {
+	c := w.conns[w.rng.IntN(len(w.conns))]
+	stalled := w.variant.compacts && !c.alive && w.rng.IntN(100) > 0
+	if !stalled && !c.busy && len(c.pending) > 0 {
 		w.serveOne(c)
 	}
 }
@@ -331,6 +345,10 @@ func (w *world) injectFault() {
 		w.truncate()
 		return
 	}
+	if w.variant.compacts && w.rng.IntN(6) == 0 {
+		w.compact()
+		return
+	}
 	c := w.target
 	r := c.replicas[w.rng.IntN(3)]
 	i := w.rng.IntN(len(w.owners))
@@ -365,10 +383,10 @@ func (w *world) injectFault() {
 	case 11:
 		switch {
 		case w.target.aged && len(w.owners) == 1:
-			w.expireDuringTakeover()
+			w.expireNow()
 		case w.target.aged:
 			w.expire()
-		case w.rng.IntN(10) == 0:
+		case !w.variant.compacts && w.rng.IntN(10) == 0:
 			w.nextDay()
 		}
 	case 12:
@@ -442,23 +460,11 @@ func (w *world) expire() {
 	}
 	w.target.stabilize()
 	w.clock = w.clock.Add(takeover.ExpiryCheckAfter + time.Second)
-	for _, r := range w.target.replicas {
-		r.expired = len(r.log)
-	}
+	w.expireNow()
 }
 
-// expireDuringTakeover makes producer IDs expire while a worker is querying the target's last sequence number. A
-// producer ID expires only if its last records have old timestamps. It can expire after a batch from a closed
-// connection is stored and before that batch is retried. No ID expires while several batches are in flight, because an
-// expiry right after a rejected batch is a known cause of loss (ADR 10). For the same reason, no ID expires after the
-// broker has read the batch that confirms a takeover: the acknowledgement makes the worker send several batches at once.
-func (w *world) expireDuringTakeover() {
-	o := w.owners[0]
-	state := o.lane.out.takeover.State()
-	confirmed := state == takeover.Confirming && o.lane.out.inFlight.len() > 0 && o.conn != nil && len(o.conn.pending) == 0
-	if state == takeover.Replicating || confirmed || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
-		return
-	}
+// expireNow makes the brokers expire the producer IDs whose last records have old timestamps, whatever is in flight.
+func (w *world) expireNow() {
 	for _, r := range w.target.replicas {
 		r.expired = len(r.log)
 	}
@@ -467,7 +473,7 @@ func (w *world) expireDuringTakeover() {
 // dropLateWrites discards the unread requests of connections that have been closed for longer than lateWriteWindow.
 func (w *world) dropLateWrites() {
 	for _, c := range w.conns {
-		if !c.alive && w.clock.Sub(c.died) >= lateWriteWindow {
+		if !c.alive && w.clock.Sub(c.died) >= lateWriteWindow && !w.variant.compacts {
 			c.pending = nil
 		}
 	}
@@ -540,6 +546,10 @@ func (w *world) drain() {
 		if err := o.stream.commit(w.t.Context()); err != nil {
 			broken("commit: %v", err)
 		}
+	}
+	if w.variant.compacts {
+		w.checkKeys()
+		return
 	}
 	if w.variant.truncates {
 		w.checkDeletedRanges(w.store.now, true)

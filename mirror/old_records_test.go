@@ -119,38 +119,57 @@ func TestOldRecordsInTheLogAreNotResent(t *testing.T) {
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 }
 
-// Several batches are in flight. The broker rejects one batch and then expires the producer ID, so it accepts the next
-// batch despite the jump in the sequence numbers. The last sequence number on the target does not show that records are
-// missing.
-func TestMissingRecordsAfterProducerIDExpiryAreReported(t *testing.T) {
+// A broker that has expired the producer ID accepts any sequence, so it would store a batch that follows a rejected one.
+func TestNoBatchFollowsAnotherWhileTheProducerIDMayExpire(t *testing.T) {
 	t.Parallel()
-	for name, more := range map[string]bool{"found by the next batch": true, "found in the log": false} {
+	r := newRig(t, firstAt(0), Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r.after(lateWriteWindow)
+	r.confirmFirst()
+	recent := func(n int) batchSpec {
+		return batchSpec{base: route.Offset(n), numbers: []int{n}, later: r.clock.UnixMilli()}
+	}
+	r.feed(7, recent(2), recent(3), recent(4), batchSpec{base: 5, numbers: []int{5}}, recent(6))
+
+	r.take(2, 2)
+	require.Zero(t, r.lane.Next(), "the target's last batch is old")
+	woken := r.sinks
+	r.ok(2)
+	require.Greater(t, r.sinks, woken, "the response wakes the producer")
+
+	r.take(3, 3)
+	r.take(4, 4)
+	r.take(5, 5)
+	r.ok(3)
+	r.ok(4)
+	require.Zero(t, r.lane.Next(), "the batch in flight is old")
+	r.ok(5)
+	r.take(6, 6)
+	r.ok(6)
+}
+
+// The target has lost two records and has then stored a later batch. The previous owner has crashed before it could store
+// the halt. The target's last sequence does not show the loss, but the offset of its last batch does.
+func TestLossAfterTheCheckpointHaltsTheNextOwner(t *testing.T) {
+	t.Parallel()
+	for name, targetOffset := range map[string]route.Offset{"at the start of the log": 0, "later": 50} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, firstAt(0), Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+			at := firstAt(0)
+			at.TargetOffset = targetOffset
+			at.Opened = true
+			r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 			r.after(lateWriteWindow)
-			r.confirmFirst()
-			r.feed(5, batchSpec{base: 2, numbers: []int{2, 3}}, batchSpec{base: 4, numbers: []int{4}})
-			r.take(2, 2, 3)
-			r.take(4, 4)
-			r.fail(route.Busy)
-			r.ok(2)
-			if more {
-				r.feed(6, batchSpec{base: 5, numbers: []int{5}})
-			}
-			r.respond(offsets.QueryResult{Known: true, Last: 4, First: -1, Timestamp: 1000, End: 3})
-			r.respond(offsets.QueryResult{Known: true, Last: 4, First: 4, After: 3, LastRecord: markOf(4), Timestamp: 1000, End: 3, Read: true})
-			if more {
-				r.take(5, 5)
-				r.ok(3)
-			}
-			reported := r.events.Since(0)
-			require.Len(t, reported, 1)
-			require.Equal(t, events.TargetChanged, reported[0].Type)
-			require.Equal(t, events.Error, reported[0].Severity, "error events are stored before the checkpoint")
-			require.EqualValues(t, 2, *reported[0].FirstOffset)
-			require.GreaterOrEqual(t, *reported[0].LastOffset, route.Offset(3))
-			require.Regexp(t, `^\D*\d+\D+2\D*$`, reported[0].Reason, "the first target offset, and the number of lost records")
+			r.feed(6, batchSpec{base: 0, numbers: []int{0, 1, 2, 3}}, batchSpec{base: 4, numbers: []int{4}}, batchSpec{base: 5, numbers: []int{5}})
+			end := targetOffset + 3
+			r.respond(offsets.QueryResult{Known: true, Last: 4, First: -1, Timestamp: 1000, End: end})
+			r.respond(offsets.QueryResult{Known: true, Last: 4, First: 4, After: end, LastRecord: markOf(4), Timestamp: 1000, End: end, Read: true})
+
+			require.Zero(t, r.lane.Next())
+			require.Equal(t, status.StateHalted, shown(r.lane).State)
+			require.Equal(t, 1, r.countEvents(events.TargetChanged))
+			stored := r.commit()
+			require.EqualValues(t, 0, stored.SourceOffset)
+			require.EqualValues(t, 2, stored.LostOffsets)
 		})
 	}
 }

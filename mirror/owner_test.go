@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -33,6 +34,7 @@ type variant struct {
 	ignoreLateWrites bool // bug: the lane does not wait for late writes from closed connections
 	rejections       bool // scenario: the target rejects some records, and they are skipped
 	truncates        bool // scenario: the source deletes old records, even unread ones
+	compacts         bool // scenario: the source is compacted, and late batches arrive at any time
 	sameEpoch        bool // bug: there is no epoch bump after skipped or deleted records
 	merges           bool // scenario: most workers merge batches, each at different boundaries
 	restores         bool // scenario: the checkpoint is restored from old backups (see restoreModel)
@@ -45,7 +47,7 @@ type variant struct {
 }
 
 // bumpsEpoch reports whether partitions are restarted in new epochs. A checkpoint's leader epoch may then be unknown.
-func (v variant) bumpsEpoch() bool { return v.rejections || v.truncates || v.restores }
+func (v variant) bumpsEpoch() bool { return v.rejections || v.truncates || v.restores || v.compacts }
 
 // conn is a simulated worker's connection to a broker. The broker processes the connection's requests in order, even
 // after the worker has closed it.
@@ -82,6 +84,7 @@ type segment struct {
 	epoch       int32
 	first, next route.Offset
 	batchSpec   batchSpec
+	compacted   bool // the log cleaner has removed records
 }
 
 // owner is one simulated worker that copies the partition.
@@ -139,7 +142,7 @@ func newOwner(w *world, cfg Config, plan Plan, at offsets.Checkpoint) *owner {
 		w.store.now = at
 	}
 	if int(at.ProducerEpoch) < w.epochs { // as the connector does, the earlier owners have listed themselves in the checkpoint
-		at.Owners = at.Owners.With(offsets.Owner{ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch})
+		at.Owners = at.Owners.With(offsets.Owner{Run: "earlier", ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch})
 	}
 	w.epochs = max(w.epochs, int(at.ProducerEpoch)+1)
 	o.lane = o.mirror.Add(plan, at, Wakers{Source: func() {}, Sink: func() {}})
@@ -211,7 +214,9 @@ func (o *owner) receive() {
 	}
 	last := f.segments[len(f.segments)-1]
 	next := last.next
-	o.lane.Append(f.generation, buffer, batches, route.Position{Offset: next, LeaderEpoch: last.epoch}, route.LogOffsets{Start: 0, LastStable: next, End: next})
+	extent := route.LogOffsets{Start: 0, LastStable: next, End: next}
+	extent.Compacted = slices.ContainsFunc(f.segments, func(s segment) bool { return s.compacted })
+	o.lane.Append(f.generation, buffer, batches, route.Position{Offset: next, LeaderEpoch: last.epoch}, extent)
 	buffer.Release()
 }
 
@@ -304,7 +309,9 @@ func (o *owner) respondToQuery(h offsets.QueryResult, f *route.PartitionError, t
 	}
 	h.FromLogOnly = h.FromLogOnly && !o.v.ignoreExpiry
 	o.lane.HandleQueryResult(h, f)
-	if m := &o.lane.out.takeover; m.State() == takeover.Halted && m.Err() != nil && m.Err().Code == takeover.CodeTargetLost {
+	m := &o.lane.out.takeover
+	halted := m.State() == takeover.Halted && !o.lane.pos.bumpRequested()
+	if halted && m.Err() != nil && m.Err().Code == takeover.CodeTargetLost {
 		broken("data loss was reported although all elections were clean: %v", m.Err())
 	}
 	if l := o.lane; o.v.openAtOnce && l.out.takeover.State() == takeover.Confirming {
@@ -318,7 +325,7 @@ func (o *owner) kill() {
 	o.disconnect()
 	o.mirror.Remove(o.lane)
 	for _, e := range o.events.Since(0) {
-		if e.Message == messageMissingRecords || o.v.soleWriter && e.Type == events.ForeignWriter {
+		if e.Type == events.TargetChanged && e.Message == messageTargetLost || o.v.soleWriter && e.Type == events.ForeignWriter {
 			broken("%s: %s", e.Message, e.Reason)
 		}
 	}

@@ -105,6 +105,9 @@ const (
 	// RecreatedWithoutID means that the source topic was recreated on a cluster without topic IDs. Only the fetcher can
 	// detect this.
 	RecreatedWithoutID
+	// Compacted means that the source is compacted, and that a batch of another fetch may still arrive in the producer
+	// epoch. The target had no records after the checkpoint. EpochBump.At is the checkpoint's source offset.
+	Compacted
 )
 
 // EpochBump is a lane's request to restart its partition in a new producer epoch.
@@ -141,7 +144,7 @@ func (a *EpochBump) note() string {
 		return fmt.Sprintf("the record at offset %d was skipped: %s", a.At, a.Kind)
 	case RecordsDeleted:
 		return a.Reason
-	case Recreated, Uncounted, Diverged, CopyAgain, Lost, ProducerIDForgotten, RecreatedWithoutID:
+	case Recreated, Uncounted, Diverged, CopyAgain, Lost, ProducerIDForgotten, RecreatedWithoutID, Compacted:
 	}
 	return ""
 }

@@ -58,9 +58,9 @@ func (l *Lane) scheduleLocked() {
 // once.
 func (l *Lane) handle(prep *preparer) {
 	l.lock()
+	merge := l.mergeRuleLocked()
 	prep.in = l.in.take(prep.in)
 	generation := l.in.generation
-	merge := l.mergeRuleLocked()
 	prep.plan = &l.plan
 	prep.stats = &l.rewrites
 	prep.from = l.in.handled

@@ -39,6 +39,30 @@ func (e *entry) sequenced() takeover.Batch {
 	return takeover.Batch{Data: e.batch, First: e.seq, End: e.end()}
 }
 
+// shorten makes the entry stand for its first n records. Its batch does not change, and must not be sent any more.
+func (e *entry) shorten(n int32) {
+	runs := e.runs
+	if runs == nil {
+		runs = []batch.Run{{First: e.first, Records: int64(e.sourceRecords)}}
+	}
+	e.runs = nil
+	remaining := int64(n)
+	for _, run := range runs {
+		if remaining == 0 {
+			break
+		}
+		run.Records = min(run.Records, remaining)
+		remaining -= run.Records
+		e.runs = append(e.runs, run)
+		e.next = run.Next()
+	}
+	e.records = n
+	e.sourceRecords = n
+	if e.merged { // the records can have several leader epochs
+		e.epoch = -1
+	}
+}
+
 // release frees the entry's memory and removes its batch.
 func release(e *entry, budget *slab.Budget) {
 	if e.slab != nil {

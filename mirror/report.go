@@ -208,15 +208,17 @@ func (k *offsetChecker) expected(e *entry, base route.Offset) route.Offset {
 	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq)) + k.mapped.markers.Count(c.TargetOffset, base)
 }
 
-// firstStored returns the offset to compare with the checkpoint when a batch confirms a takeover. That is base, unless the
-// records that the takeover has skipped do not fit between the checkpoint and base. A truncated log has then stored them,
-// and their response was lost. In that case the result is the offset at which they start.
-func (k *offsetChecker) firstStored(e *entry, base route.Offset) route.Offset {
-	skipped := route.Offset(offsets.Ahead(k.checkpoint.Sequence, e.seq))
-	if base < 0 || skipped <= 0 || base >= k.expected(e, base) {
-		return base
+// lostOffsets returns how many of the offsets before a stored batch the target has lost, or 0. The records that a takeover
+// has skipped count too: if they do not fit between the checkpoint and base, a truncated log has stored them.
+//
+// The check also applies to an epoch that is not opened. The target had no batch of that epoch when the checkpoint was
+// created, so none can precede the checkpoint's target offset. That is also true after a restore (ADR 19).
+func (k *offsetChecker) lostOffsets(e *entry, base route.Offset) route.Offset {
+	if base < 0 || k.checkpoint.TargetOffset < 0 || base >= k.expected(e, base) {
+		return 0
 	}
-	return max(0, base-skipped-k.mapped.markers.Count(0, base))
+	markersBefore := k.mapped.markers.Count(0, min(base, k.checkpoint.TargetOffset))
+	return k.expected(e, base) - base + markersBefore
 }
 
 // unresolved returns the oldest range that waits for Unexpected.Resolve, or nil.
@@ -245,35 +247,6 @@ func (k *offsetChecker) foreignWriter(e *entry, base route.Offset) {
 	if !k.report.has(condForeign) || k.plan.On.ForeignWriter == Halt {
 		k.withinEpoch.extend(c, base)
 	}
-}
-
-const messageMissingRecords = "records are missing on the target, although later records were stored"
-
-// missingRecords adds a known gap if a batch was stored at a lower target offset than expected, which means that earlier
-// records are missing. That happens when a broker rejects a batch, expires the producer ID, and then accepts the next
-// batch in flight (ADR 10). The order cannot be restored any more, so the lane continues. The gap also covers a truncation
-// that HandleResponse cannot prove, for example because the takeover sends no batch.
-//
-// The check also applies to an epoch that is not opened. The target had no batch of that epoch when the checkpoint was
-// created, so none can precede the checkpoint's target offset. That is also true after a restore (ADR 19).
-func (k *offsetChecker) missingRecords(e *entry, base route.Offset) {
-	c := k.checkpoint
-	lack := k.expected(e, base) - base
-	if lack <= 0 || c.TargetOffset < 0 || base < 0 {
-		return
-	}
-
-	k.report.log.AddGap(k.report.source, offsets.Gap{
-		Kind:    offsets.GapSkipped,
-		TopicID: c.SourceTopicID,
-		From:    c.WithMap(&k.mapped.placed).OriginalOf(max(0, c.TargetOffset-lack)),
-		To:      e.next,
-		Inexact: true,
-	})
-	k.report.targetChanged(c.SourceOffset, e.next-1, messageMissingRecords, fmt.Sprintf(
-		"records were copied to the target starting at target offset %d, "+
-			"but %d of these records are now missing on the target", c.TargetOffset, lack,
-	))
 }
 
 // epochStart suspects duplicates after an epoch bump if the first batch of the new

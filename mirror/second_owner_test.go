@@ -116,8 +116,8 @@ func numbers(first, n int) (all []int) {
 	return all
 }
 
-// The tests below have two owners that fetched the source before and after a compaction. They give the same sequence
-// numbers to different records. Before the compaction, the source had the offsets from 100 on. It then lost 100 to 102.
+// The tests below have two owners that fetched the source before and after it changed. They give the same sequence
+// numbers to different records. The source first had the offsets from 100 on. It then lost 100 to 102.
 
 // batchAt returns a batch of n consecutive source records. Each batch has its own timestamp.
 func batchAt(base, n int) batchSpec {

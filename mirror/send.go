@@ -55,6 +55,9 @@ func (l *Lane) nextLocked() (uint64, align.Step) {
 	if l.stoppedLocked() && !l.resendsInDrainLocked() || !o.takeover.Producing() {
 		return 0, align.Hold
 	}
+	if l.needsExclusiveEpochLocked() {
+		return 0, l.requestExclusiveEpochLocked()
+	}
 	index, ok := o.next()
 	if l.align != nil && l.align.Missing(l.wantedLocked(index)) > align.MarkersPerRequest && !o.busy() {
 		ok = false // the check can wait for the last markers of a long hole; each takeover would read all of them
@@ -113,10 +116,7 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 		out.ambiguous = out.idempotent() // without a producer ID, a resend in a drain could only add a duplicate
 		out.ambiguousEnd = out.sentEnd
 	}
-	first := base
-	if err == nil && m.State() == takeover.Confirming && !m.CopiesOldRecords(now) { // see missingRecords for old records
-		first = l.check.firstStored(out.queue.at(index), base)
-	}
+	lost := l.check.lostOffsets(out.queue.at(index), base)
 	switch {
 	case m.State() == takeover.Failing:
 		// Ignore every response after the first failure. An error is usually only a consequence: the broker rejects the
@@ -124,10 +124,10 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 		// because the broker may have forgotten the producer ID (KIP-360). The next query shows what the target has.
 	case err != nil:
 		l.failedLocked(l.classifyFailureLocked(index, err))
-	case first >= 0 && first < l.pos.checkpoint.TargetOffset:
+	case lost > 0:
 		// The offsets of a log only grow, so the topic was recreated or has lost acknowledged records. The broker has
 		// returned no error, because it has lost the state of the producer ID too.
-		l.failedLocked(l.targetChangedLocked(first))
+		l.failedLocked(l.targetChangedLocked(lost))
 	case m.IsOtherBatch(out.queue.at(index).sequenced(), out.duplicateTimestamp):
 		l.failedLocked(errOtherBatch)
 	case l.align != nil && !l.acceptOffsetLocked(out.queue.at(index), base):
@@ -160,7 +160,9 @@ func (l *Lane) respondedLocked(now time.Time) {
 	l.checkDrainedLocked()
 	l.freeIfPausedLocked()
 	l.resumeMergeLocked()
-	if m.State() == takeover.Confirming || l.align != nil && !o.busy() {
+	// A lane that does not pipeline sends its next batch now. So does a lane whose markers wait for the responses.
+	heldBack := !o.busy() && (l.align != nil || o.sent < o.queue.tail || l.needsExclusiveEpochLocked())
+	if m.State() == takeover.Confirming || heldBack {
 		l.wake.Sink()
 	}
 }
@@ -178,7 +180,6 @@ func (l *Lane) ackedLocked(index uint64, base route.Offset, now time.Time) {
 	} else {
 		l.ackedWithoutIDLocked(item, base, now)
 	}
-	l.check.missingRecords(item, base)
 	confirmed := out.state() == takeover.Confirming
 	if confirmed {
 		l.counts.stored(out.takeover.StoredFrom(checkpoint.Sequence))

@@ -17,7 +17,7 @@ import (
 // Its state is the state of its takeover.Machine; takeover.State has the diagram. The state decides what may be sent:
 //
 //	Confirming    only the entry at the index confirm, and only while nothing is in flight
-//	Replicating   the entries from the index sent on, without waiting for responses
+//	Replicating   the entries from the index sent on; see mayFollow for when they wait for responses
 //	other states  nothing
 //
 // The queue in the state Replicating:
@@ -56,6 +56,8 @@ type sendSide struct {
 	// reaches the sequence ambiguousEnd.
 	ambiguous    bool
 	ambiguousEnd int32
+	// exclusive is true while no batch of another fetch can arrive in the producer epoch; see exclusive.go.
+	exclusive    bool
 	firstRemoved time.Time // timestamp of the first removed record; valid only while incomplete is set
 
 	splitBytes int // larger batches are split because they do not fit into a request; 0 = unlimited
@@ -63,7 +65,7 @@ type sendSide struct {
 }
 
 func newSendSide(mem *laneMemory, stream *Stream, plan *Plan, at *offsets.Checkpoint) sendSide {
-	out := sendSide{mem: mem, now: stream.now, ready: at.Sequence, sentEnd: at.Sequence}
+	out := sendSide{mem: mem, now: stream.now, ready: at.Sequence, sentEnd: at.Sequence, exclusive: startsExclusive(at)}
 	cfg := takeover.Config{
 		Route:               stream.deps.Route,
 		Target:              plan.Target,
@@ -91,7 +93,7 @@ func (o *sendSide) state() takeover.State { return o.takeover.State() }
 // busy reports whether a batch or markers are in flight.
 func (o *sendSide) busy() bool { return o.inFlight.len() > 0 || o.marking }
 
-// idempotent reports whether the batches have a producer ID, so that several of them may be in flight.
+// idempotent reports whether the batches have a producer ID.
 func (o *sendSide) idempotent() bool { return o.lease == nil }
 
 // idle reports whether the send side needs no periodic work.
@@ -155,10 +157,28 @@ func (o *sendSide) next() (uint64, bool) {
 		// The number of batches in flight is not limited to five, as it is in the Java producer. That limit lets the
 		// broker recognize every retried batch. A lane does not retry blindly: it asks for the target's last sequence.
 		o.sent = o.nextWithRecords(o.sent)
-		return o.sent, o.sent < o.queue.tail && (o.idempotent() || !o.busy())
+		return o.sent, o.sent < o.queue.tail && o.mayFollow()
 	case takeover.Querying, takeover.Reconciling, takeover.Failing, takeover.Halted:
 	}
 	return 0, false
+}
+
+// mayFollow reports whether another batch may be sent before the batches in flight are acknowledged.
+//
+// Only the sequence keeps a batch from passing a rejected one, and a broker that has expired the producer ID accepts any
+// sequence (ADR 10). The timestamp of the last stored batch decides about the expiry. That batch is the last acknowledged
+// one, or one in flight. Only the newest batch in flight can be old, because no batch follows it.
+func (o *sendSide) mayFollow() bool {
+	if o.inFlight.len() == 0 {
+		return true
+	}
+	newest := o.queue.at(*o.inFlight.at(o.inFlight.tail - 1))
+	return o.pipelines(newest.batch) && !o.takeover.CopiesOldRecords(o.now())
+}
+
+// pipelines reports whether another batch may be in flight after b.
+func (o *sendSide) pipelines(b batch.Batch) bool {
+	return o.idempotent() && !o.takeover.MayExpire(o.now(), b.MaxTimestamp())
 }
 
 // nextWithRecords returns the first index from i on whose entry has records, or the queue's tail.
@@ -259,6 +279,9 @@ func (o *sendSide) reset(sequence int32) {
 	for o.queue.len() > 0 {
 		o.pop()
 	}
+	if o.outcomeUnknown(sequence) { // the discarded batches may still arrive
+		o.exclusive = false
+	}
 	o.ready = sequence
 	o.sent = o.queue.head
 	o.confirm = o.queue.head
@@ -304,6 +327,15 @@ func (o *sendSide) findTargetEnd() (last, next uint64) {
 		}
 	}
 	return last, noEntry
+}
+
+// lastStored returns the index of the entry that has the target's last record. The arguments are the results of
+// findTargetEnd.
+func (o *sendSide) lastStored(last, next uint64) (index uint64, found bool) {
+	if next != noEntry && o.takeover.StoredFrom(o.queue.at(next).seq) > 0 {
+		return next, true
+	}
+	return last, last != noEntry && o.takeover.StoredFrom(o.queue.at(last).end()) == 0
 }
 
 // oldest returns the timestamp of the first record after the checkpoint, and whether such a record has been queued.

@@ -107,7 +107,7 @@ const messageTargetLost = "the target has lost records that it had acknowledged"
 func (l *Lane) targetLostLocked(d takeover.Decision) {
 	end := route.NoOffset
 	if c := &l.pos.checkpoint; d.LostOffsets > c.LostOffsets {
-		end = c.TargetOffset - d.LostOffsets
+		end = max(0, c.TargetOffset-d.LostOffsets)
 		c.LostOffsets = d.LostOffsets
 		l.pos.moved()
 	}
@@ -176,14 +176,12 @@ func (l *Lane) RecheckTarget() {
 const codeTargetChanged = "TARGET_CHANGED"
 
 // targetChangedLocked reports data loss on the target and applies the route.on.target_lost policy. It is called when
-// the target has stored a new batch at a lower offset than the target offset in the checkpoint.
-func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
+// the target has stored a batch at a lower offset than the checkpoint predicts. lost is the difference.
+func (l *Lane) targetChangedLocked(lost route.Offset) *route.PartitionError {
 	c := &l.pos.checkpoint
-	err := fmt.Errorf( //nolint:err113 // only displayed
-		"the target may have lost records: it stored a new batch at offset %d, "+
-			"although it had already acknowledged all records before offset %d", base, c.TargetOffset,
-	)
-	c.LostOffsets = c.TargetOffset - base
+	base := max(0, c.TargetOffset-lost)
+	err := takeover.LossError(c, lost)
+	c.LostOffsets = lost
 	l.pos.moved()
 	l.report.targetChanged(c.SourceOffset, c.SourceOffset, messageTargetLost, err.Error())
 	return l.applyTargetLostPolicyLocked(route.PartitionError{
@@ -205,6 +203,13 @@ func (l *Lane) reconcileLocked() {
 	// The skipped records can be verified only when the queue has reached the target's last record.
 	if (next != noEntry || last != noEntry && l.out.surplus() == 0) && !l.verifyCountLocked(last, next) {
 		return
+	}
+
+	if l.needsExclusiveEpochLocked() {
+		if end, found := l.out.lastStored(last, next); found {
+			l.acceptLogLocked(end)
+			return
+		}
 	}
 
 	var stored *takeover.Batch
@@ -244,17 +249,22 @@ func (l *Lane) confirmLocked(i uint64) {
 	}
 }
 
-// acceptLogLocked advances the checkpoint past the given queue entry without an acknowledgement, because a read of the
-// target's log has found the records. It is used when the last batch cannot be rebuilt, or would be stored twice
-// because the broker has expired the producer ID. A new source record may never arrive. Advancing is safe because
-// the records are below the high watermark, so they are fully replicated. The next batch is still sent alone with
-// acks=all.
+// acceptLogLocked advances the checkpoint to the target's last record, which the given queue entry has. It needs no
+// acknowledgement, because a read of the target's log has found the records. It is used when the last batch cannot be
+// rebuilt, or would be stored twice because the broker has expired the producer ID, and before an exclusive epoch. A new
+// source record may never arrive. Advancing is safe because the records are below the high watermark, so they are fully
+// replicated. The next batch is still sent alone with acks=all.
 func (l *Lane) acceptLogLocked(last uint64) {
 	q := &l.out.queue
 	c := &l.pos.checkpoint
 	e := q.at(last)
+	stored := l.out.takeover.StoredFrom(e.seq)
+	partly := stored < int64(e.records)
+	if partly {
+		e.shorten(int32(stored))
+	}
+
 	end := l.out.takeover.LastBatchEnd()
-	l.check.missingRecords(e, end-route.Offset(e.records))
 	l.counts.stored(l.out.takeover.StoredFrom(c.Sequence))
 	l.pos.advance(e, end)
 	l.pos.moved()
@@ -263,6 +273,10 @@ func (l *Lane) acceptLogLocked(last uint64) {
 		l.out.pop()
 	}
 	l.pos.offsets.place(end)
+	if partly { // the queue lacks the rest of the entry
+		l.resetLocked()
+	}
+
 	if l.align != nil {
 		l.align.unverified = false
 	}
@@ -309,12 +323,11 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	machine := &l.out.takeover
 	queue := &l.out.queue
 	checkpoint := &l.pos.checkpoint
-	if last != noEntry && !queue.at(last).sent.IsZero() {
+	if last != noEntry && !queue.at(last).sent.IsZero() && !l.needsExclusiveEpochLocked() {
 		return true // this lane sent the batch; the queue is discarded if another owner has written since
 	}
-	if next != noEntry && machine.StoredFrom(queue.at(next).seq) > 0 {
-		last = next
-	} else if last == noEntry {
+	last, found := l.out.lastStored(last, next)
+	if !found {
 		return true // nothing is stored after the checkpoint
 	}
 

@@ -102,5 +102,5 @@ func TestHaltAfterALossSurvivesARestart(t *testing.T) {
 
 	restarted := newRig(t, r.commit(), plan)
 	restarted.respond(lastSequence(4))
-	restarted.requireHalted(status.TargetLostRecords, "offset 0")
+	restarted.requireHalted(status.TargetLostRecords, "2 offsets too early")
 }

@@ -84,11 +84,24 @@ func (o *Owners) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
+// HasOtherOwner reports whether a run other than c.Run may still send batches in the checkpoint's producer epoch.
+func (c Checkpoint) HasOtherOwner() bool {
+	return slices.ContainsFunc(c.Owners.List(), func(o Owner) bool {
+		own := c.Run != "" && o.Run == c.Run
+		return !own && o.ProducerID == c.ProducerID && o.ProducerEpoch == c.ProducerEpoch
+	})
+}
+
+// addsOwner reports whether saving next over old lists a new owner.
+func addsOwner(old, next *Checkpoint) bool {
+	return next.Run != "" && !next.Stopped && !strings.Contains(old.Owners.encoded, `"run":"`+next.Run+`"`)
+}
+
 // ownersAfter returns the owners that remain when next is saved over old.
 func ownersAfter(old, next *Checkpoint) Owners {
 	owners := old.Owners
 	saver := Owner{next.Writer, next.Run, next.ProducerID, next.ProducerEpoch, next.TargetPartition()}
-	if next.Run != "" && !next.Stopped && !strings.Contains(owners.encoded, `"run":"`+next.Run+`"`) {
+	if addsOwner(old, next) {
 		owners = owners.With(saver)
 	}
 	// Once the target has stored a batch of this epoch, it rejects the earlier epochs of the producer ID (KIP-98).

@@ -167,6 +167,7 @@ func (e *StorageError) Unwrap() error { return e.Err }
 //   - The producer ID, the epoch and the padding must not change, and the source offset must not decrease.
 //   - A sealed checkpoint does not change.
 //   - An owner stays listed until it confirms its own stop, or until the target has stored a newer producer epoch.
+//   - After a compacted range, a new owner must have seen the other owners, because it may not share their epoch.
 //   - The Opened flag and LostOffsets stay once they are set.
 //   - AckedAt keeps the later of the two times.
 //   - Continuity keeps the compacted ranges that either worker has fetched.
@@ -186,6 +187,8 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 		)
 	case old.Padding != next.Padding:
 		return Checkpoint{}, errors.New("the padding of the stored checkpoint has begun, changed or ended")
+	case old.Continuity.CompactedMs > 0 && addsOwner(old, &next) && next.Owners != old.Owners:
+		return Checkpoint{}, fmt.Errorf("worker %q has started or stopped the partition in the meantime", old.Writer)
 	case next.SourceOffset < old.SourceOffset:
 		return Checkpoint{}, fmt.Errorf("stored source offset %d (writer %q) is greater than the new offset %d",
 			old.SourceOffset, old.Writer, next.SourceOffset)

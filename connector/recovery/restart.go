@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -53,7 +54,7 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 			d.emitWhenStored(d.recopyEvent(restart.Reason))
 			return d.truncateSourceGaps(ctx, d.at.SourceOffset-d.sourceLost)
 		}
-	case mirror.RecordSkipped, mirror.RecordsDeleted, mirror.ProducerIDForgotten:
+	case mirror.RecordSkipped, mirror.RecordsDeleted, mirror.ProducerIDForgotten, mirror.Compacted:
 		return d.restartAtCheckpoint(ctx, restart)
 	// The policy is to continue without the lost records. The loss has already been reported.
 	case mirror.Lost:
@@ -86,10 +87,11 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 // skip or duplicate the records between the two offsets. In that case the worker keeps the checkpoint, and first checks
 // again which records the target has.
 //
-// All three causes need a new epoch. A sequence number counts the records since the checkpoint, and the broker accepts no
+// All these causes need a new epoch. A sequence number counts the records since the checkpoint, and the broker accepts no
 // jump in the sequence. A skipped or deleted record therefore shifts all later sequence numbers, while a paused previous
 // owner still uses the old numbers (ADR 13). And a broker before KIP-360 rejects a producer ID that it has forgotten with
-// UNKNOWN_PRODUCER_ID, unless the batch has sequence 0.
+// UNKNOWN_PRODUCER_ID, unless the batch has sequence 0. After a compaction, the new epoch fences the batches that were
+// fetched before it (ADR 16).
 func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.EpochBump) error {
 	switch {
 	case restart.At != d.at.SourceOffset:
@@ -106,6 +108,8 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 			}
 		}
 		return d.flushEvents(ctx)
+	case restart.Cause == mirror.Compacted:
+		d.next.AckedAt = time.Time{} // the lane then reports a late batch that precedes the new epoch
 	}
 	d.onStored = append(d.onStored, func() {
 		d.deps.Log.Info("started a new producer epoch",

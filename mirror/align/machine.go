@@ -92,8 +92,8 @@ type Machine struct {
 // New returns a machine for a lane that starts at checkpoint c. Call Queried before Next.
 func New(cfg Config, c *offsets.Checkpoint) *Machine {
 	m := &Machine{cfg: cfg, expected: c.TargetOffset}
-	sameEpoch := func(o offsets.Owner) bool { return o.ProducerID == c.ProducerID && o.ProducerEpoch == c.ProducerEpoch }
-	if c.Clean || !c.Opened && !slices.ContainsFunc(c.Owners.List(), sameEpoch) {
+	sameProducer := func(o offsets.Owner) bool { return o.ProducerID == c.ProducerID }
+	if c.Clean || !c.Opened && !slices.ContainsFunc(c.Owners.List(), sameProducer) {
 		// The previous owner has stopped, or there was none.
 		m.state = starting
 	}

@@ -82,7 +82,7 @@ func (m *Machine) Recount(now time.Time, queued []Batch) (shift int32, ok bool) 
 	for _, b := range queued {
 		m.search(b)
 	}
-	if m.last.matches != 1 || m.last.matchEnd == m.expected || !m.timestampIdentifies() {
+	if m.last.matches != 1 || m.StoredFrom(m.last.matchEnd) <= 0 || !m.timestampIdentifies() {
 		return 0, false
 	}
 	m.last.matches = 0

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -136,7 +137,7 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 }
 
 // querySucceeded compares the target's producer state with the checkpoint. The cases that can show data loss come first,
-// because the sequence alone can look right on a target that has lost records (see storedBeforeCheckpoint).
+// because the sequence alone can look right on a target that has lost records (see lostOffsets).
 func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.QueryResult) Decision {
 	checkpoint := &view.Checkpoint
 	fromLog := m.readLog
@@ -166,13 +167,12 @@ func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.Quer
 			return m.endsTooEarly(now, checkpoint, result)
 		}
 		return m.BeginConfirm(now)
-	case sameEpoch && storedBeforeCheckpoint(checkpoint, result):
+	case sameEpoch && lostOffsets(checkpoint, result) > 0:
 		if !checkpoint.Opened && result.After <= checkpoint.TargetOffset {
 			// The batch may be older than a checkpoint from a backup, so it does not prove a loss.
 			return m.haltWithoutLastBatch(now, checkpoint)
 		}
-		first := result.After - route.Offset(offsets.Ahead(checkpoint.Sequence, result.Last)+1)
-		return m.knownLoss(now, checkpoint, checkpoint.TargetOffset-max(0, first))
+		return m.knownLoss(now, checkpoint, lostOffsets(checkpoint, result))
 	case sameEpoch && m.cfg.Markers && !result.Read && !m.logDenied && mayHaveMarkers(checkpoint, result):
 		m.readLog = true // the offset map needs the position of each marker
 		return Decision{}
@@ -204,14 +204,15 @@ func mayHaveMarkers(c *offsets.Checkpoint, r *offsets.QueryResult) bool {
 	return r.End > c.TargetOffset && int64(max(r.End, r.LogEnd)-c.TargetOffset) != offsets.Ahead(c.Sequence, r.Last)+1
 }
 
-// storedBeforeCheckpoint reports whether the target's last batch contradicts the checkpoint. In that case the batch has
-// a higher sequence number than the checkpoint, but a lower target offset. This happens if the batch was written to a
-// truncated log or a recreated topic, and the worker did not get the response. It can be the first batch of its epoch.
-func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.QueryResult) bool {
-	if r.First < 0 || r.After <= 0 || offsets.Ahead(c.Sequence, r.First) < 0 {
-		return false
+// lostOffsets returns how many offsets are missing between the checkpoint and the end of the target's last batch, or 0. The
+// records with the sequences after the checkpoint must fit into that range. They do not if a batch was written to a truncated
+// log or a recreated topic. So every owner finds such a loss, also if the previous one got no response or has crashed.
+func lostOffsets(c *offsets.Checkpoint, r *offsets.QueryResult) route.Offset {
+	records := route.Offset(offsets.Ahead(c.Sequence, r.Last) + 1)
+	if r.First < 0 || r.After <= 0 || c.TargetOffset < 0 || records <= 0 {
+		return 0
 	}
-	return r.After-route.Offset(offsets.Ahead(r.First, r.Last)+1) < c.TargetOffset
+	return max(0, c.TargetOffset+records+r.Markers.Count(c.TargetOffset, r.After)-r.After)
 }
 
 // sequenceFound handles a result that has the last sequence of the checkpoint's producer epoch.
@@ -254,8 +255,8 @@ func (m *Machine) sequenceFound(now time.Time, view *View, result *offsets.Query
 		return m.BeginConfirm(now)
 	}
 	if hasNewBatch && view.HasSent && !m.wroteLastBatch(view.Sent) {
-		// Another owner has written. Compaction may have run between its fetch and the lane's, and the two then give the
-		// same sequence numbers to different records. Only a later fetch shows the holes that require a comparison.
+		// Another owner has written. The source may have changed between its fetch and the lane's, and the two then give the
+		// same sequence numbers to different records. Only a later fetch shows whether a comparison is required.
 		view.discard()
 	}
 	return m.beginReconcile(now, checkpoint, result)
@@ -316,11 +317,16 @@ func (m *Machine) endsTooEarly(now time.Time, c *offsets.Checkpoint, r *offsets.
 
 // knownLoss halts the partition for a loss that the offset of a stored batch has proven, which needs no grace period.
 func (m *Machine) knownLoss(now time.Time, c *offsets.Checkpoint, lost route.Offset) Decision {
-	err := fmt.Errorf("the target stored a new batch at offset %d, although it had acknowledged all records before offset %d",
-		c.TargetOffset-lost, c.TargetOffset)
+	err := LossError(c, lost)
 	m.errorState().err = &route.PartitionError{Class: route.Order, Code: CodeTargetLost, Err: err}
 	m.Halt(now)
 	return Decision{Action: TargetLost, Err: m.errorState().err, Reason: err.Error(), LostOffsets: lost}
+}
+
+// LossError describes a batch that the target has stored at a lower offset than the checkpoint predicts.
+func LossError(c *offsets.Checkpoint, lost route.Offset) error {
+	return fmt.Errorf("the target has lost records: it had acknowledged all records before offset %d, "+ //nolint:err113 // only displayed
+		"but a later batch is stored %s too early", c.TargetOffset, human.Plural(int64(lost), "offset"))
 }
 
 // suspectLoss handles a query result in which the target lacks records that the checkpoint shows as acknowledged. A

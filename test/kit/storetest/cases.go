@@ -314,6 +314,23 @@ func testSeal(t *testing.T, open Open) {
 	requireStored(t, s, c)
 }
 
+// Two workers load a checkpoint without owners. If both started from it, each would take the producer epoch for its own.
+func testOwnersOfACompactedCopy(t *testing.T, open Open) {
+	t.Helper()
+	s := opened(t, open)
+	c := Checkpoint("a", 0, 10)
+	c.Continuity.CompactedMs = 1
+	require.NoError(t, s.Begin(t.Context(), nil, c))
+	start := func(at offsets.Checkpoint, run string) error {
+		at.Run = run
+		return s.Save(t.Context(), []offsets.Checkpoint{at})
+	}
+	require.NoError(t, start(c, "first"))
+	require.ErrorIs(t, start(c, "second"), offsets.ErrConflict)
+	require.NoError(t, start(*load(t, s, c.Partition), "second"))
+	require.NoError(t, start(c, "first"), "a listed owner still commits")
+}
+
 func testOwners(t *testing.T, open Open) {
 	t.Helper()
 	s := opened(t, open)

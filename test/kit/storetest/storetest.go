@@ -20,10 +20,11 @@ type Open func() offsets.Store
 func Run(t *testing.T, fresh func(t *testing.T) Open) {
 	t.Helper()
 	tests := map[string]func(*testing.T, Open){
-		"empty store":                                   testAbsent,
-		"Begin is a compare-and-set operation":          testBegin,
-		"only a seed replaces a sealed checkpoint":      testSeal,
-		"an owner is listed until it confirms its stop": testOwners,
+		"empty store":                                     testAbsent,
+		"Begin is a compare-and-set operation":            testBegin,
+		"only a seed replaces a sealed checkpoint":        testSeal,
+		"a new owner of a compacted copy sees the others": testOwnersOfACompactedCopy,
+		"an owner is listed until it confirms its stop":   testOwners,
 		"begin all":                           testBeginAll,
 		"Save never lowers the stored offset": testSave,
 		"only the last writer can mark a checkpoint as clean":       testClean,

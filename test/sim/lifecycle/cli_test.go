@@ -171,12 +171,6 @@ func (w *world) reportedIncompleteDrain(t *topic) bool {
 	return regexp.MustCompile(`type=drain_incomplete .*topic=\S*` + t.name + ` `).MatchString(w.logs.String())
 }
 
-// reportedAbandonedDrain reports whether a worker has logged that it no longer waits for its drain. That event names no
-// partition.
-func (w *world) reportedAbandonedDrain() bool {
-	return regexp.MustCompile(`are still draining.* type=drain_incomplete `).MatchString(w.logs.String())
-}
-
 // awaitsSourceRecords reports whether a takeover has found fewer records on the source than on the target.
 func (s status) awaitsSourceRecords() bool {
 	return strings.Contains(s.String(), "records after the checkpoint that were not found on the source")

@@ -271,17 +271,3 @@ func (w *world) checkCompared(status status) {
 		}
 	}
 }
-
-// learnLosses notes the records that the standby has lost, and that the mirror has skipped instead of halting.
-func (w *world) learnLosses() {
-	for _, t := range w.topics {
-		if !t.had("lost-newest-standby") || len(w.unmirrored(t)) == 0 {
-			continue
-		}
-		gaps, _ := w.listGaps(t.route)
-		for _, e := range w.unmirrored(t) {
-			skipped := slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Kind == "skipped" && g.has(t, t.active, e) })
-			e.inGap = skipped && w.exempt("lost-copy-skipped", flaw{topic: t, partition: e.partition}.of(e))
-		}
-	}
-}

@@ -141,14 +141,6 @@ func exemptions() []exemption {
 			},
 		},
 		{
-			name:    "late-batch",
-			classes: "duplicate exact-status-repeats shifted-record-not-listed",
-			scope:   "all copies in a compacted topic whose former owner has stopped with batches in flight",
-			report:  "the event drain_incomplete; from 90 s after the lag, also duplicates_possible for the topic",
-			limit:   "concepts/limits.md#rare-losses-and-duplicates",
-			applies: func(w *world, f flaw) bool { return !f.isOriginal() && w.repeatedByLateBatch(f.topic) },
-		},
-		{
 			name:    "warned-loss",
 			classes: "lost-record stranded-message without-topic cutover-hides",
 			scope:   "the records, keys and hidden copies of the partitions that the warning names",
@@ -177,14 +169,6 @@ func exemptions() []exemption {
 			scope:   "the copies that the standby has lost, if another producer has also written to its topic",
 			limit:   "concepts/limits.md#assumptions-about-a-standby",
 			applies: func(_ *world, f flaw) bool { return f.record.copyLost && f.topic.had("written-standby") },
-		},
-		{
-			name:    "continued-after-loss",
-			classes: "lost-copy-skipped",
-			scope:   "the copies that the standby has lost, in a run with a kill",
-			report:  "a gap of the kind skipped has the record",
-			limit:   "concepts/limits.md#rare-losses-and-duplicates",
-			applies: func(w *world, _ flaw) bool { return w.crashed },
 		},
 		{
 			name:    "inexact-gap",

@@ -286,8 +286,7 @@ const settleTime = 25 * time.Second
 // lagging high watermark looks the same. See "Duplicates after a crash" in limits.md.
 func (w *world) settle() status {
 	status := w.settleOnce()
-	hasCause := func(t *topic) bool { return w.takeoverMayLackRecords(t) || w.repeatedByLateBatch(t) }
-	if status.awaitsSourceRecords() && slices.ContainsFunc(w.topics, hasCause) {
+	if status.awaitsSourceRecords() && slices.ContainsFunc(w.topics, w.takeoverMayLackRecords) {
 		time.Sleep(time.Minute)
 		return w.settleOnce()
 	}

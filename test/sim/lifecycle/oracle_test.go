@@ -48,7 +48,6 @@ func (w *world) observe() {
 		w.learnCutovers()
 	}
 	w.followNewTopic()
-	w.learnLosses()
 	w.createMissingTopics()
 	w.checkGateways()
 	w.checkRegistries()
@@ -1018,17 +1017,7 @@ func (w *world) offsetsMayDiffer(t *topic) bool {
 // removed them. The worker copies them again, at higher offsets, and must report that. See "Duplicates after a crash" in
 // limits.md.
 func (w *world) repeatedByTakeover(t *topic) bool {
-	return w.takeoverMayLackRecords(t) && w.reportedUnmatchedRecords(t) || w.repeatedByLateBatch(t)
-}
-
-// repeatedByLateBatch reports whether the standby may have stored a batch that a former owner had fetched before a
-// compaction. Such a batch repeats records from before the checkpoint. The next takeover must report that, but it first waits
-// a minute for the source. See "Two owners" in mirror/DESIGN.md.
-func (w *world) repeatedByLateBatch(t *topic) bool {
-	if !w.compacted(t) || w.lagEnd.IsZero() || !w.reportedIncompleteDrain(t) && !w.reportedAbandonedDrain() {
-		return false
-	}
-	return w.reportedUnmatchedRecords(t) || time.Since(w.lagEnd) < 90*time.Second
+	return w.takeoverMayLackRecords(t) && w.reportedUnmatchedRecords(t)
 }
 
 // takeoverMayLackRecords reports whether a cluster may have removed records that were copied after a stored checkpoint.
