@@ -43,6 +43,7 @@ func parts() []part {
 		{"steady", (*testEnv).steady},
 		{"quiet", (*testEnv).quiet},
 		{"wan", (*testEnv).wan},
+		{"old-records", (*testEnv).oldRecords},
 		{"replicas", (*testEnv).replicas},
 		{"hot", (*testEnv).hot},
 		{"busy-route", (*testEnv).busyRoute},
@@ -153,7 +154,7 @@ func parse(args []string) (options, error) {
 	flags.BoolVar(&o.quick, "quick", false, "smoke test with tiny loads and one run each; writes results only if -out is given")
 	flags.IntVar(&o.partitions, "route-partitions", 0, "in part routes, the partitions of all 50 routes; 0 means 20,000, or 500 with -quick")
 	flags.StringVar(&o.baseline, "baseline", "", "the absolute path of another causeway binary; parts volume, launch, tiny, "+
-		"no-holes, switch-cost and company compare with it, and parts idle and routes measure it instead")
+		"old-records, no-holes, switch-cost and company compare with it, and parts idle and routes measure it instead")
 	flags.BoolVar(&o.mm2, "mm2", true, "also run MirrorMaker 2")
 	flags.BoolVar(&o.matrix, "matrix", true, "in parts volume and tiny, also run the other combinations of partitions, codec and batch size")
 	flags.DurationVar(&o.limit, "limit", 5*time.Minute, "maximum duration of a run; progress up to this limit is measured")

@@ -18,8 +18,9 @@ import (
 type benchCase struct {
 	name       string
 	job        job
-	batch      int // uncompressed size of a source batch, in bytes
-	value      int // size of a record's value, in bytes; 0 means valueSize
+	batch      int           // uncompressed size of a source batch, in bytes
+	value      int           // size of a record's value, in bytes; 0 means valueSize
+	age        time.Duration // of the records, when they are written
 	pairs      int
 	candidates []candidate
 	compare    [][2]string // pairs of mirror names whose result ratios are reported
@@ -85,6 +86,7 @@ func (l *testEnv) fill(ctx context.Context, c benchCase) error {
 	}
 	_, err := kafkatest.Generate(ctx, l.source.Bootstrap(), kafkatest.LoadOptions{
 		Topic: c.job.topic, Records: int(c.job.records), ValueBytes: cmp.Or(c.value, valueSize), Codec: c.job.codec, BatchBytes: c.batch,
+		Age: c.age,
 	})
 	if err != nil {
 		return fmt.Errorf("fill topic %s: %w", c.job.topic, err)

@@ -38,6 +38,8 @@ type LoadOptions struct {
 	Rate int
 	// Linger is how long a batch waits for more records. Default: 5 ms.
 	Linger time.Duration
+	// Age is subtracted from the timestamps of the records.
+	Age time.Duration
 }
 
 // LoadResult counts the records that Load wrote.
@@ -214,7 +216,7 @@ func (g *generator) produce(ctx context.Context, start time.Time, low, high int)
 
 func (g *generator) record(number int) *kgo.Record {
 	value := append(fmt.Appendf(nil, "%012d", number), g.bodies[g.rng.IntN(len(g.bodies))][12:]...)
-	r := &kgo.Record{Value: value}
+	r := &kgo.Record{Value: value, Timestamp: time.Now().Add(-g.opts.Age)}
 	switch {
 	case g.opts.Keys == 0:
 		r.Key = strconv.AppendInt([]byte("key-"), int64(number), 10)
