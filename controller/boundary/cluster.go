@@ -62,6 +62,9 @@ func (c *Cluster) Members(
 	described, err := c.Groups.Describe(ctx, names)
 	members = map[string][]groups.Member{}
 	for name, group := range described {
+		if group.ProtocolType == "streams" || group.ProtocolType == "share" { // a client switch does not move these groups
+			continue
+		}
 		if group.ProtocolType == "consumer" || group.State == "Empty" {
 			members[name] = group.Members
 		}

@@ -95,13 +95,13 @@ func (c adminCluster) settings(ctx context.Context, topics []string) (map[string
 	return c.admin.DescribeTopicSettings(ctx, nil, topics...)
 }
 
-// members returns the members of all consumer groups that the principal may describe.
-func (c adminCluster) members(ctx context.Context) (members map[string][]groups.Member, err error) {
+// readers returns the members of the groups that may read some topics. It covers the groups that the principal may describe.
+func (c adminCluster) readers(ctx context.Context, topics []string) (members map[string][]groups.Member, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	listing, err := c.Groups.List(ctx)
 	if err == nil {
-		members, err = c.Groups.Members(ctx, listing)
+		members, err = c.Groups.Readers(ctx, listing, topics)
 	}
 	if err != nil && errclass.Of(err) != errclass.Authorization {
 		return nil, fmt.Errorf("describe the consumer groups on %s: %w", c.Name, err)
@@ -157,14 +157,14 @@ func unknownGroups(reason finding.Reason, err error) (found finding.Set) {
 // omitDelayed leaves out the topics that the findings so far delay.
 func (r *rebuilder) omitDelayed() { r.Rebuild = r.Without(r.try.delayed()) }
 
-// checkStandby checks that the topics can be replaced, and that no consumer group reads them on the standby.
+// checkStandby checks that the topics can be replaced, and that no group reads them on the standby.
 func (r *rebuilder) checkStandby(ctx context.Context) {
 	r.try.add(check.Replaceable(r.Rebuild, r.createsTopics))
 	standby, _ := r.rebuildClusters(r.OnTarget)
 	if len(r.ToDelete()) == 0 {
 		return
 	}
-	members, err := standby.members(ctx)
+	members, err := standby.readers(ctx, r.StandbyNames(r.ToDelete()))
 	if err != nil {
 		r.try.found.Add(finding.Of(status.StandbyInUse).In(status.CaseUnreadable), "unknown: "+err.Error())
 	}

@@ -97,7 +97,7 @@ func (r *retirer) remainingReaders(ctx context.Context, try *attempt) (found fin
 		return nil
 	}
 	source, target := r.tools.rebuildClusters(false)
-	members, membersErr := source.members(ctx)
+	members, membersErr := source.readers(ctx, try.Names())
 	found = check.Readers(status.GroupKeepsRunning, try.Names(), members)
 
 	mirroredBack := slices.DeleteFunc(try.Names(), func(name string) bool {

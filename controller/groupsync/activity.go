@@ -78,7 +78,7 @@ func (t *activityTracker) update(ctx context.Context, wanted func(string, groups
 
 	selected := groups.Listing{Groups: maps.Clone(listing.Groups)}
 	maps.DeleteFunc(selected.Groups, func(name string, listed groups.Listed) bool {
-		return selection.OwnGroup(name) || !listed.Consumes() || !wanted(name, listed)
+		return selection.OwnGroup(name) || !listed.Consumes() && !listed.Shares() || !wanted(name, listed)
 	})
 	members, err := t.cluster.Members(ctx, selected)
 	err = cmp.Or(retriable(listing.Err), retriable(err))
@@ -108,7 +108,7 @@ func (t *activityTracker) add(name string, listed groups.Listed, members []group
 		return t.known[key]
 	}
 
-	// A classic group has no assignment during a rebalance, and a streams group (KIP-1071) is not described. Its members
+	// A classic group has no assignment during a rebalance, and an ACL can hide the members of a group. They
 	// may then read any topic in which the group has offsets.
 	unassigned := listed.Active() || len(members) > 0
 	var hosts []string

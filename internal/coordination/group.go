@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 )
 
 // Group reports to the nodes of a deployment which member IDs are live. It proves nothing else: a node describes itself
@@ -70,7 +71,7 @@ func (g *LocalGroup) set(member string, n *Node) {
 }
 
 // The protocol type is not "consumer", so consumer tools and group sync do not treat the group as a consumer group.
-const protocolType, protocolName = "causeway", "roster-v1"
+const protocolType, protocolName = groups.ElectionProtocol, "roster-v1"
 
 // KafkaGroup is a Kafka group whose member metadata and assignments carry no information. The group coordinator stores
 // them in one record of limited size, and any client with Read on the group can forge them. A rebalance pauses nothing.

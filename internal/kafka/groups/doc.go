@@ -13,5 +13,6 @@
 // A broker that does not respond delays one call by the request timeout. After that, requests to the broker fail
 // immediately until a background probe gets a response. Close waits for these probes.
 //
-// The same requests serve classic groups and groups of the consumer protocol (KIP-848).
+// The same methods serve classic groups, and groups of the consumer protocol (KIP-848) and of the streams protocol
+// (KIP-1071). Share groups (KIP-932) have members too, but no committed offsets.
 package groups

@@ -27,6 +27,9 @@ type Listing struct {
 	Err error
 }
 
+// ElectionProtocol is the protocol type of the group in which the processes of a deployment elect their leader.
+const ElectionProtocol = "causeway"
+
 // Listed describes a group.
 type Listed struct {
 	ProtocolType string

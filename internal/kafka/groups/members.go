@@ -22,8 +22,8 @@ type Member struct {
 	Topics       []string
 }
 
-// Described is what a coordinator knows about a group. It is empty for a group that does not exist, for a share group
-// (KIP-932) and for a streams group (KIP-1071).
+// Described is what a coordinator knows about a group. It is empty for a group that does not exist, and for a group of a
+// protocol that this package does not know.
 type Described struct {
 	ProtocolType string // empty unless a client has ever joined the group
 	State        string
@@ -64,19 +64,10 @@ func (c *Client) DescribeGroup(ctx context.Context, group string) (described Des
 	return described, err
 }
 
-// Members returns the members of the listed consumer groups, by group. The error includes that of the listing. After an
-// error, the result still has the groups that could be described.
+// Members returns the members of the listed groups that read topics, by group. The error includes that of the listing. After
+// an error, the result still has the groups that could be described. Only Readers shows that a topic has no reader.
 func (c *Client) Members(ctx context.Context, listing Listing) (map[string][]Member, error) {
-	var names []string
-	for name, l := range listing.Groups {
-		consumes := l.ProtocolType == "consumer" || l.Type == "consumer"
-		mayHaveMembers := l.Active() || l.State == ""
-		if consumes && mayHaveMembers {
-			names = append(names, name)
-		}
-	}
-
-	described, err := c.Describe(ctx, names)
+	described, err := c.Describe(ctx, listing.readers())
 	members := map[string][]Member{}
 	for name, group := range described {
 		if len(group.Members) > 0 {
@@ -148,8 +139,8 @@ type describeResult struct {
 	err error
 }
 
-// describeOn returns an entry for each group. DescribeGroups does not find a group of the consumer protocol (KIP-848), so
-// such a group needs a second request.
+// describeOn returns an entry for each group. Each protocol has its own request, which does not find the groups of the
+// other protocols.
 func describeOn(ctx context.Context, conn *wire.Conn, names []string) map[string]describeResult {
 	results := describeClassic(ctx, conn, names)
 	var unknown []string
@@ -158,8 +149,24 @@ func describeOn(ctx context.Context, conn *wire.Conn, names []string) map[string
 			unknown = append(unknown, name)
 		}
 	}
-	if len(unknown) > 0 && conn.MaxVersion(kmsg.ConsumerGroupDescribe.Int16()) >= 0 {
-		maps.Copy(results, describeConsumers(ctx, conn, unknown))
+
+	for _, protocol := range []struct {
+		key      kmsg.Key
+		describe func(context.Context, caller, []string) map[string]describeResult
+	}{
+		{kmsg.ConsumerGroupDescribe, describeConsumers},
+		{kmsg.StreamsGroupDescribe, describeStreams},
+		{kmsg.ShareGroupDescribe, describeShares},
+	} {
+		if len(unknown) == 0 || conn.MaxVersion(protocol.key.Int16()) < 0 {
+			continue
+		}
+		found := protocol.describe(ctx, conn, unknown)
+		maps.Copy(results, found)
+		unknown = slices.DeleteFunc(unknown, func(name string) bool {
+			_, described := found[name]
+			return described
+		})
 	}
 	return results
 }
@@ -203,8 +210,7 @@ func describeConsumers(ctx context.Context, to caller, names []string) map[strin
 	results := map[string]describeResult{}
 	for _, g := range resp.Groups {
 		result := describeResult{err: kerr.ErrorForCode(g.ErrorCode)}
-		disabled := errors.Is(result.err, kerr.UnsupportedVersion) // the broker knows the request, but not the protocol
-		if isAbsent(result.err) || disabled {
+		if hasOtherProtocol(result.err) {
 			continue
 		}
 		result.ProtocolType = "consumer"
@@ -219,6 +225,73 @@ func describeConsumers(ctx context.Context, to caller, names []string) map[strin
 		results[g.Group] = result
 	}
 	return results
+}
+
+// describeStreams is describeConsumers for streams groups (KIP-1071). A task can move to any member, so each member has all
+// topics that the topology reads.
+func describeStreams(ctx context.Context, to caller, names []string) map[string]describeResult {
+	resp, err := call[*kmsg.StreamsGroupDescribeResponse](ctx, to, &kmsg.StreamsGroupDescribeRequest{Groups: names})
+	if err != nil {
+		return allWith(names, err)
+	}
+	results := map[string]describeResult{}
+	for _, g := range resp.Groups {
+		result := describeResult{err: kerr.ErrorForCode(g.ErrorCode)}
+		if hasOtherProtocol(result.err) {
+			continue
+		}
+		result.ProtocolType = "streams"
+		result.State = g.State
+		topics := inputsOf(g.Topology)
+		for _, member := range g.Members {
+			result.Members = append(result.Members, Member{member.MemberID, member.ClientID, hostOf(member.ClientHost), topics})
+		}
+		results[g.Group] = result
+	}
+	return results
+}
+
+// inputsOf returns the topics in which a streams group commits offsets. topology is nil until a member has sent it.
+func inputsOf(topology *kmsg.StreamsGroupDescribeResponseGroupTopology) (topics []string) {
+	if topology == nil {
+		return nil
+	}
+	for _, subtopology := range topology.Subtopologies {
+		topics = append(topics, subtopology.SourceTopics...)
+		for _, repartition := range subtopology.RepartitionSourceTopics {
+			topics = append(topics, repartition.Topic)
+		}
+	}
+	return topics
+}
+
+// describeShares is describeConsumers for share groups (KIP-932).
+func describeShares(ctx context.Context, to caller, names []string) map[string]describeResult {
+	resp, err := call[*kmsg.ShareGroupDescribeResponse](ctx, to, &kmsg.ShareGroupDescribeRequest{GroupIDs: names})
+	if err != nil {
+		return allWith(names, err)
+	}
+	results := map[string]describeResult{}
+	for _, g := range resp.Groups {
+		result := describeResult{err: kerr.ErrorForCode(g.ErrorCode)}
+		if hasOtherProtocol(result.err) {
+			continue
+		}
+		result.ProtocolType = "share"
+		result.State = g.GroupState
+		for _, member := range g.Members {
+			topics := member.SubscribedTopicNames
+			result.Members = append(result.Members, Member{member.MemberID, member.ClientID, hostOf(member.ClientHost), topics})
+		}
+		results[g.GroupID] = result
+	}
+	return results
+}
+
+// hasOtherProtocol reports whether an error means that no such group has the protocol of the request. A broker can know
+// the request although the protocol is disabled.
+func hasOtherProtocol(err error) bool {
+	return isAbsent(err) || errors.Is(err, kerr.UnsupportedVersion)
 }
 
 func allWith(names []string, err error) map[string]describeResult {
