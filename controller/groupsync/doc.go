@@ -11,6 +11,8 @@
 //   - The status and all cutovers classify a group with [Group.Risks].
 //   - A group with members on the target is not changed. The coordinator enforces this, so there is no race.
 //   - An offset that a consumer or an operator committed on the target is never moved backwards, unless it is forced.
+//   - A synced offset is removed when the source has deleted its original. Otherwise the group has a risk (deleted.go).
+//   - A synced offset does not expire, so it outlasts a cutover and the mirror (expiry.go).
 //   - A group that is ahead of the mirror is corrected when the mirror catches up. That needs neither the source nor
 //     this process's memory, because the sync record of each commit has the source offsets (sync_record.go).
 //     An offset that cannot be synced yet has a sync record too (unsynced.go).
@@ -20,7 +22,7 @@
 //   - A group belongs to the cluster on which it has run. A staying group is not synced after a cutover, and a group
 //     on the target that only has the same name is not changed (site.go).
 //   - An offset that came from the target through another route is not copied back.
-//   - A round in which nothing has changed commits nothing, apart from refreshing offsets before they expire.
+//   - A round in which nothing has changed commits nothing, apart from a refresh for targets that let offsets expire.
 //   - The copy of a repartition topic is purged only below the application's offset on the target (purge.go).
 //   - A failure affects only the groups and partitions that it concerns.
 //

@@ -30,6 +30,7 @@ var errDown = errors.New("connection refused")
 type fakeCluster struct {
 	id           string
 	offsets      map[string]groups.Offsets
+	lasting      map[groupPartition]bool // the offsets that do not expire
 	listed       map[string]groups.Listed
 	topics       map[string]groups.Topic
 	assigned     map[string][]string
@@ -39,6 +40,7 @@ type fakeCluster struct {
 	hangs        bool // List waits until its context ends
 
 	err                  error            // fails all requests
+	listingErr           error            // makes the listing incomplete
 	groupErrs            map[string]error // fails the requests of a group, which is then not listed
 	lineageErr           error            // fails reading the lineage records
 	commitErr            error            // fails the commits of the synced groups
@@ -47,10 +49,15 @@ type fakeCluster struct {
 	commits, syncRecords int // the numbers of committed offsets and sync records
 }
 
+type groupPartition struct {
+	group     string
+	partition route.Partition
+}
+
 func newFakeCluster(id string, partitions int) *fakeCluster {
 	c := &fakeCluster{
 		id: id, offsets: map[string]groups.Offsets{}, listed: map[string]groups.Listed{}, topics: map[string]groups.Topic{},
-		groupErrs: map[string]error{},
+		groupErrs: map[string]error{}, lasting: map[groupPartition]bool{},
 	}
 	topic := groups.Topic{ID: route.TopicID{id[0]}, Logs: make([]wire.LogOffsets, partitions)}
 	for i := range topic.Logs {
@@ -68,6 +75,7 @@ func (c *fakeCluster) commit(group string, p route.Partition, offset route.Offse
 		c.offsets[group] = groups.Offsets{}
 	}
 	c.offsets[group][p] = groups.Committed{Offset: offset}
+	delete(c.lasting, groupPartition{group, p})
 }
 
 // offset returns the offset of a group in orders-0, or -1.
@@ -118,7 +126,7 @@ func (c *fakeCluster) List(ctx context.Context) (groups.Listing, error) {
 	if c.err != nil {
 		return groups.Listing{}, c.err
 	}
-	listing := groups.Listing{ClusterID: c.id, Groups: map[string]groups.Listed{}}
+	listing := groups.Listing{ClusterID: c.id, Groups: map[string]groups.Listed{}, Err: c.listingErr}
 	for name := range c.offsets {
 		if c.groupErrs[name] == nil {
 			listing.Groups[name] = c.listed[name]
@@ -143,6 +151,21 @@ func (c *fakeCluster) Fetch(_ context.Context, names []string) map[string]groups
 }
 
 func (c *fakeCluster) Commit(_ context.Context, commits map[string]groups.Offsets) map[string]groups.Failures {
+	return c.commitAll(commits, false)
+}
+
+func (c *fakeCluster) CommitLasting(_ context.Context, commits map[string]groups.Offsets) map[string]groups.Failures {
+	return c.commitAll(commits, true)
+}
+
+// expire deletes the offsets that offsets.retention.minutes applies to.
+func (c *fakeCluster) expire() {
+	for name, all := range c.offsets {
+		maps.DeleteFunc(all, func(p route.Partition, _ groups.Committed) bool { return !c.lasting[groupPartition{name, p}] })
+	}
+}
+
+func (c *fakeCluster) commitAll(commits map[string]groups.Offsets, lasting bool) map[string]groups.Failures {
 	failures := map[string]groups.Failures{}
 	for name, all := range commits {
 		failures[name] = groups.Failures{}
@@ -157,6 +180,10 @@ func (c *fakeCluster) Commit(_ context.Context, commits map[string]groups.Offset
 			}
 			c.commit(name, p, 0)
 			c.offsets[name][p] = committed
+			c.lasting[groupPartition{name, p}] = lasting
+			if committed.Offset < 0 {
+				delete(c.offsets[name], p)
+			}
 			*count++
 		}
 	}

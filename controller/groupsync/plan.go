@@ -38,8 +38,9 @@ type plan struct {
 	onTarget groups.Offsets
 	obstacle Result // applies to all partitions; its state is empty if there is none
 
-	stale       bool            // the source offsets are the last known ones
-	ranOnSource map[string]bool // by source topic; see hasRunOnSource
+	stale        bool            // the source offsets are the last known ones
+	ranOnSource  map[string]bool // by source topic; see hasRunOnSource
+	sourceTopics map[string]bool // see readsOnSource
 
 	rows        []Partition
 	commits     groups.Offsets
@@ -66,8 +67,13 @@ func (r *round) plan(name string) *plan {
 	p.stale = err != nil
 	p.rows = make([]Partition, 0, len(p.memory.commits))
 	for _, source := range p.partitionsToSync() {
-		p.planPartition(source)
+		if p.memory.commits[source].deletion != nil && !p.isPromoted(source.Topic) {
+			p.planRemoval(source)
+			continue
+		}
+		correct := p.planPartition(source)
 		p.addUnsynced(source)
+		p.renew(source, correct)
 	}
 	p.markPending()
 	return p
@@ -127,8 +133,9 @@ func (p *plan) partitionsToSync() []route.Partition {
 	return out
 }
 
-// planPartition decides about the offset of one source partition, and adds its row.
-func (p *plan) planPartition(source route.Partition) {
+// planPartition decides about the offset of one source partition, and adds its row. It reports whether the group's offset
+// on the target is the one that group sync wants, unless a commit fails.
+func (p *plan) planPartition(source route.Partition) (correct bool) {
 	partition := p.partition(source)
 	committed := p.memory.commits[source]
 	facts := p.situationOf(source)
@@ -136,7 +143,7 @@ func (p *plan) planPartition(source route.Partition) {
 	position, problem := partition.translate(committed)
 	if problem.State != "" {
 		p.addUntranslated(source, &facts, problem, moved || facts.passedCopies())
-		return
+		return false
 	}
 	p.adoptFormerSource(source, &facts)
 	p.checkWrittenOffset(&facts)
@@ -151,7 +158,7 @@ func (p *plan) planPartition(source route.Partition) {
 	facts.logEnd = log.End
 	if p.keepsOwnOffset(source, &facts) {
 		p.addStayed(source, position, &facts)
-		return
+		return false
 	}
 	facts.ownRecords = moved && partition.checkpoint.NextForeign(facts.current) < facts.want.offset
 
@@ -171,11 +178,13 @@ func (p *plan) planPartition(source route.Partition) {
 	// because a worker can also be the first to reach a source that returns.
 	end.moved = moved && !p.leaderCutOff
 	end.offset = facts.current
-	if p.obstacle.State == "" && end.problem == "" {
+	correct = p.obstacle.State == "" && end.problem == ""
+	if correct {
 		end.offset = end.result.offset
 		end.dropsMetadata = p.addCommit(source, &end.decision, facts.written)
 	}
 	p.completeRow(row, &facts, &end)
+	return correct
 }
 
 // addStayed adds the row of a partition in which the group keeps its own offset on the target.
@@ -417,8 +426,12 @@ func (p *plan) refine(mapped offsets.Translation, facts *situation) (result offs
 func (p *plan) finish(failures groups.Failures) {
 	remembered := p.memory
 	for target, written := range p.syncRecords {
-		if failures[target] == nil {
-			remembered.written[target] = written
+		if failures[target] != nil {
+			continue
+		}
+		remembered.written[target] = written
+		if written.removes { // commitUnsynced lets the sync record expire
+			p.unsynced[target] = unsyncedRecord{syncRecord: written}
 		}
 	}
 
@@ -433,6 +446,8 @@ func (p *plan) finish(failures groups.Failures) {
 			row.cause = row.Problem.cause()
 			row.routine = false
 			row.pending = false
+			row.obsolete = false
+			remembered.expiring[row.source()] = true
 			if before, exists := p.onTarget[target]; exists {
 				row.TargetOffset = before.Offset
 			}
@@ -448,6 +463,7 @@ func (p *plan) finish(failures groups.Failures) {
 			row.LastSync = remembered.rows[j].LastSync
 		}
 	}
+	p.rows = slices.DeleteFunc(p.rows, func(row Partition) bool { return row.obsolete && !row.pending })
 	p.markMembers()
 	remembered.rows = p.rows
 }

@@ -28,6 +28,8 @@ type memory struct {
 	commits  map[route.Partition]commit // the last known source offsets; nil if they have never been read
 	written  syncRecords                // the latest sync records that were seen, even if they no longer apply
 	unsynced map[route.Partition]unsyncedRecord
+	orphans  syncRecords              // of the latest round; see round.orphans
+	expiring map[route.Partition]bool // the source partitions in whose copies a client may have committed; see expiry.go
 	results  results
 	current  time.Time   // when the group was last handled without a failure, or first seen
 	assigned []string    // the topics of its members, when the group last had members on the source
@@ -45,6 +47,8 @@ type commit struct {
 	synced   bool   // another route's group sync committed the offset
 	beyond   bool   // the offset was beyond the log end offset when that was last known
 	unsynced bool   // restoreUnsynced has recovered the offset
+
+	deletion *deletion // nil unless the source has lost the offset; offset is then route.NoOffset
 }
 
 // side is what one round has read from one cluster.
@@ -153,6 +157,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	source := r.deps.Source
 	target := r.deps.Target
 	r.readCutovers(ctx)
+	r.trackPromoted()
 	if r.cutovers.Ended && r.req.Force == "" && len(r.req.Topics) == 0 {
 		r.copied = r.deps.Mirror.Copied() // otherwise the status would wait for a round that reads these topics
 		return
@@ -201,6 +206,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	for _, name := range r.names {
 		r.trackSource(name)
 		r.remember(name)
+		r.markDeleted(name)
 		r.addUncommitted(r.term.groups[name])
 		r.updateResults(name)
 		plans[name] = r.plan(name)
@@ -275,11 +281,9 @@ func (r *round) candidates() []string {
 			}
 		}
 	}
-	if r.source.err != nil || r.source.listing.Err != nil {
-		for listed := range r.target.listing.Groups {
-			if name, found := syncedGroup(listed); found && r.selection.Selects(name) {
-				names = append(names, name)
-			}
+	for listed := range r.target.listing.Groups {
+		if name, found := syncedGroup(listed); found && r.selection.Selects(name) {
+			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
@@ -293,6 +297,7 @@ func (r *round) track(name string) bool {
 		group = &memory{current: r.start, written: syncRecords{}, results: results{advanced: r.start}, reported: reported{}}
 		group.moveEvidence = newMoveEvidence()
 		group.unsynced = map[route.Partition]unsyncedRecord{}
+		group.expiring = map[route.Partition]bool{}
 		group.named = r.selection.Outputs(name)
 		group.unknown = "its topics have not been read from the source"
 	}
@@ -305,15 +310,18 @@ func (r *round) track(name string) bool {
 		group.assigned = slices.Compact(slices.Sorted(slices.Values(topics)))
 	}
 	if err != nil || name == r.req.Force {
-		r.restore(name, group, err != nil && group.commits == nil)
+		r.restore(name, group, err != nil && len(group.commits) == 0)
 	}
 
 	// The offsets in promoted topics stay in memory, because a repair may need them after the source is gone.
 	var promoted, remembered bool
-	for p := range group.commits {
+	for p, c := range group.commits {
+		removed := c.deletion != nil && c.deletion.record.removes && len(r.target.offsets[name].Offsets) == 0
 		promoted = promoted || r.cutovers.Promoted[p.Topic]
-		remembered = remembered || !r.ignores(name, p.Topic) && (err != nil || r.cutovers.Promoted[p.Topic])
+		remembered = remembered || !removed && !r.ignores(name, p.Topic) && (err != nil || r.cutovers.Promoted[p.Topic])
 	}
+	group.orphans = r.orphans(name, group)
+	remembered = remembered || r.hasPendingRemoval(name, group)
 
 	denied := r.source.err == nil && errclass.Of(err) == errclass.Authorization
 	commits := len(read) > 0 || len(r.source.offsets[name].Pending) > 0
@@ -364,6 +372,9 @@ func (r *round) restoreRecord(remembered *memory, written *syncRecord, restored 
 	}
 	restored.offset = source.offset
 	restored.topicID = source.topicID
+	if written.removes {
+		restored.deletion = &deletion{record: written}
+	}
 	remembered.commits[source.partition] = restored
 	if written.id != "" {
 		row := Partition{Topic: source.partition.Topic, Partition: source.partition.Partition, LastSync: written.at}
@@ -437,6 +448,9 @@ func (r *round) furthestOffsets() map[route.Partition]route.Offset {
 		for _, p := range r.source.offsets[name].Pending {
 			add(p, 0)
 		}
+		for _, record := range m.orphans {
+			add(record.source.partition, 0)
+		}
 		for _, topic := range m.assigned {
 			add(route.Partition{Topic: topic}, 0)
 		}
@@ -504,7 +518,7 @@ func (r *round) loadCheckpoints(
 }
 
 // readRetention adapts the refresh interval to the target's offset retention. If the retention cannot be read and is
-// shorter than the interval, offsets expire and are committed again in the next round.
+// shorter than the interval, offsets can expire, and are then committed again in the next round.
 func (r *round) readRetention(ctx context.Context) {
 	t := r.term
 	if r.target.err != nil || !t.refreshKnown.IsZero() && r.start.Sub(t.refreshKnown) < r.cfg.Refresh {

@@ -214,6 +214,9 @@ func (p *plan) hasRunOnSource(topic string) bool {
 	if p.ranOnSource == nil {
 		p.ranOnSource = map[string]bool{}
 		for source, c := range p.memory.commits {
+			if c.deletion != nil {
+				continue
+			}
 			fromTarget := (c.synced || c.unsynced) && c.origin == p.partition(source).targetOrigin
 			p.ranOnSource[source.Topic] = p.ranOnSource[source.Topic] || !fromTarget
 		}

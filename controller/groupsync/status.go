@@ -106,6 +106,7 @@ type Partition struct {
 	copyOnly      bool   // see Topic.CopyOnly
 	passed        bool   // a client has committed an offset on the target that may be after the next record of the group
 	pending       bool   // the group may repeat records only because a transaction has a later offset
+	obsolete      bool   // the group no longer reads the topic, so the row is omitted unless the removal of the offset fails
 	dropsMetadata bool   // the target offset lacks the metadata string of the source offset
 
 	// The fields of Risk.

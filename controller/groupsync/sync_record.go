@@ -44,6 +44,8 @@ type syncRecord struct {
 	origin   string       // digest of the topic on which a consumer committed the offset; see originOf
 	source   sourceOffset // the zero value if no source offset applies
 
+	// removes is true if the commit is route.NoOffset, because the source offset was deleted (deleted.go).
+	removes bool
 	// outdated is true if the group's commit on the target may be too high for the source offset. It is not stored.
 	outdated bool
 }
@@ -103,6 +105,7 @@ func parseSyncRecord(c groups.Committed) *syncRecord {
 		offset:   c.Offset,
 		id:       fields[1],
 		previous: fields[2],
+		removes:  fields[1] == identity(groups.Committed{Offset: route.NoOffset}),
 		exact:    fields[3] == "true",
 		reversed: fields[4] == "true",
 		streams:  fields[5] == "true",
@@ -221,7 +224,7 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 		}
 	}
 
-	failures := r.deps.Target.Commit(ctx, commits)
+	failures := r.deps.Target.CommitLasting(ctx, commits)
 	for syncRecordGroup, failed := range unrecorded {
 		name := strings.TrimPrefix(syncRecordGroup, lineage.SyncPrefix)
 		maps.Copy(failed, failures[name])
@@ -251,6 +254,7 @@ func (r *round) tolerateDenial(p *plan, unrecorded groups.Failures) {
 }
 
 // commitSyncRecords commits the sync records for which wanted returns true, and returns the failures by SyncRecordGroup.
+// They last as long as their offsets, which would otherwise look like a consumer's after a long stop of the mirror.
 func (r *round) commitSyncRecords(
 	ctx context.Context, plans map[string]*plan, wanted func(*plan, route.Partition, *syncRecord) bool,
 ) map[string]groups.Failures {
@@ -259,14 +263,14 @@ func (r *round) commitSyncRecords(
 		stored := make(groups.Offsets, len(p.syncRecords))
 		for target, m := range p.syncRecords {
 			if wanted(p, target, m) {
-				stored[target] = groups.Committed{Offset: m.offset, Metadata: m.String()}
+				stored[target] = groups.Committed{Offset: max(0, m.offset), Metadata: m.String()}
 			}
 		}
 		if len(stored) > 0 {
 			commits[SyncRecordGroup(name)] = stored
 		}
 	}
-	return r.deps.Target.Commit(ctx, commits)
+	return r.deps.Target.CommitLasting(ctx, commits)
 }
 
 // digest returns a short hash of text.

@@ -26,8 +26,8 @@ import (
 type Config struct {
 	Groups   selection.Groups // until Syncer.Select replaces it
 	Interval time.Duration    // between the starts of two rounds
-	// Refresh is the age at which an unchanged offset is committed again, so that it does not expire. A third of the
-	// target's offsets.retention.minutes is used if that is shorter.
+	// Refresh is the age at which an unchanged offset is committed again, in case the target lets it expire (expiry.go).
+	// A third of the target's offsets.retention.minutes is used if that is shorter.
 	Refresh time.Duration
 	// Grace is how long a problem that is normal during a restart or a leader election may last before it is reported
 	// as an event.
@@ -58,6 +58,7 @@ type Cluster interface {
 	Fetch(ctx context.Context, names []string) map[string]groups.Fetched
 	FetchStable(ctx context.Context, partitions map[string][]route.Partition) map[string]groups.Fetched
 	Commit(ctx context.Context, commits map[string]groups.Offsets) map[string]groups.Failures
+	CommitLasting(ctx context.Context, commits map[string]groups.Offsets) map[string]groups.Failures
 	Topics(ctx context.Context, names []string) (map[string]groups.Topic, error)
 	TopicNames(ctx context.Context) ([]string, error)
 	Producers(ctx context.Context, topics []string) (map[string][]int64, map[string]error)
@@ -123,7 +124,7 @@ type Cutovers struct {
 	Gaps map[string][]offsets.Gap
 }
 
-// Deps are the dependencies of a Syncer. It never calls Source.Commit.
+// Deps are the dependencies of a Syncer. It never commits on the source.
 type Deps struct {
 	Log            hclog.Logger
 	Registerer     prometheus.Registerer

@@ -325,9 +325,6 @@ func TestSelection(t *testing.T) {
 	require.Equal(t, 2, r.target.commits)
 	require.Len(t, result.Unmatched, 2)
 	require.Equal(t, 2, r.count(events.PatternMatchesNothing))
-
-	delete(r.source.offsets, "billing")
-	r.expect(50, "")
 }
 
 func TestRunSyncsAtEveryIntervalWhileLeader(t *testing.T) {

@@ -103,7 +103,7 @@ func (r *round) addUncommitted(remembered *memory) {
 	templates := map[string]commit{}
 	for p, c := range remembered.commits {
 		// If another route has synced all offsets of the topic, the missing ones have the same origin.
-		if known, seen := templates[p.Topic]; !seen || known.synced {
+		if known, seen := templates[p.Topic]; c.deletion == nil && (!seen || known.synced) {
 			templates[p.Topic] = c
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -205,6 +206,48 @@ const commitConnections, minCommitConnections = 48, 8
 // Commit commits offsets without joining the groups, and returns the failures by group. A coordinator accepts such a
 // commit only while the group has no members; otherwise the error is ErrActive. No leader epoch is committed.
 func (c *Client) Commit(ctx context.Context, commits map[string]Offsets) map[string]Failures {
+	return c.commitAll(ctx, commits, commitRequests)
+}
+
+// CommitLasting is like Commit, but the offsets do not expire, whatever offsets.retention.minutes and the state of the group
+// are. The next ordinary commit in a partition expires as usual. route.NoOffset removes the group's offset at once, and the
+// coordinator deletes a group without offsets at its next cleanup.
+//
+// This uses the retention time of OffsetCommit versions 2 to 4, which Kafka 4 still applies. Other brokers may ignore it.
+func (c *Client) CommitLasting(ctx context.Context, commits map[string]Offsets) map[string]Failures {
+	return c.commitAll(ctx, commits, lastingRequests)
+}
+
+// lastingRetention is the retention time of an offset that must not expire. A shorter one would be worse than none: it also
+// applies when the group stops for a moment, years later, and has not committed in an idle partition since.
+const lastingRetention = 100 * 365 * 24 * time.Hour
+
+// lastingRequests is commitRequests for CommitLasting.
+func lastingRequests(group string, offsets Offsets) (requests []*kmsg.OffsetCommitRequest) {
+	kept := Offsets{}
+	removed := Offsets{}
+	for p, committed := range offsets {
+		if committed.Offset < 0 {
+			removed[p] = committed
+		} else {
+			kept[p] = committed
+		}
+	}
+
+	add := func(offsets Offsets, retention time.Duration) {
+		for _, req := range commitRequests(group, offsets) {
+			req.RetentionTimeMillis = retention.Milliseconds()
+			requests = append(requests, req)
+		}
+	}
+	add(kept, lastingRetention)
+	add(removed, time.Millisecond)
+	return requests
+}
+
+func (c *Client) commitAll(
+	ctx context.Context, commits map[string]Offsets, requests func(string, Offsets) []*kmsg.OffsetCommitRequest,
+) map[string]Failures {
 	out := map[string]Failures{}
 	var mu sync.Mutex
 	store := func(group string, failures Failures) {
@@ -227,7 +270,7 @@ func (c *Client) Commit(ctx context.Context, commits map[string]Offsets) map[str
 				for _, group := range share {
 					var failures Failures
 					if err == nil {
-						failures, err = c.commit(ctx, conn, group, commits[group])
+						failures, err = c.commit(ctx, conn, group, requests(group, commits[group]))
 					}
 					if err != nil { // the connection has failed, so the remaining groups fail too
 						failures = failAll(commits[group], c.groupError("Read", group, c.observe(ctx, broker, err)))
@@ -250,9 +293,11 @@ func failAll(offsets Offsets, err error) Failures {
 }
 
 // commit commits the offsets of one group. It returns an error if the connection fails.
-func (c *Client) commit(ctx context.Context, conn *wire.Conn, group string, offsets Offsets) (Failures, error) {
+func (c *Client) commit(
+	ctx context.Context, conn *wire.Conn, group string, requests []*kmsg.OffsetCommitRequest,
+) (Failures, error) {
 	failures := Failures{}
-	for _, req := range commitRequests(group, offsets) {
+	for _, req := range requests {
 		resp, err := call[*kmsg.OffsetCommitResponse](ctx, conn, req)
 		if err != nil {
 			return nil, err

@@ -81,7 +81,7 @@ func (c *Client) ShareTopics(ctx context.Context, group string) (topics []string
 // principal needs Read on the group and on the topics.
 func (c *Client) CommitGroup(ctx context.Context, group string, offsets Offsets, skipUnknown bool) error {
 	return c.onCoordinator(ctx, "commit offsets", "Read", group, func(conn *wire.Conn) error {
-		failures, err := c.commit(ctx, conn, group, offsets)
+		failures, err := c.commit(ctx, conn, group, commitRequests(group, offsets))
 		errs := []error{err}
 		seen := map[*kerr.Error]bool{kerr.UnknownTopicOrPartition: skipUnknown}
 		for _, p := range slices.SortedFunc(maps.Keys(failures), route.Partition.Compare) {

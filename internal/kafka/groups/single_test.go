@@ -175,6 +175,8 @@ func TestSingleGroupOnRealBrokers(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, Contents{Offsets: Offsets{p: {7, "tag"}}}, contents)
 
+			checkLastingCommits(t, c, kafkatest.Name(t, "synced"), topic)
+
 			err = c.DeleteGroupOffsets(ctx, group, []route.Partition{p})
 			if version == kafkatest.Kafka0 {
 				require.ErrorIs(t, err, errclass.ErrUnsupported)

@@ -23,7 +23,7 @@ func (c *Conn) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 }
 
 func (c *Conn) setVersion(req kmsg.Request) error {
-	v := c.MaxVersion(req.Key())
+	v := c.versions.of(req)
 	if v < 0 {
 		return fmt.Errorf("cannot send %s request to %s: %w", kmsg.NameForKey(req.Key()), c.client.Label(), ErrUnsupported)
 	}

@@ -8,9 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// versions holds the highest version of each API that both sides of a connection support.
+// versions holds the highest and the lowest version of each API that both sides of a connection support.
 type versions struct {
 	newest [kmsg.MaxKey + 1]int16 // version plus one, so that zero means unsupported
+	oldest [kmsg.MaxKey + 1]int16
 }
 
 func (v *versions) max(key int16) int16 {
@@ -18,6 +19,18 @@ func (v *versions) max(key int16) int16 {
 		return -1
 	}
 	return v.newest[key] - 1
+}
+
+// of returns the version with which a request is sent, or -1. That is the highest one, unless it would drop the retention
+// time of an OffsetCommit request.
+func (v *versions) of(req kmsg.Request) int16 {
+	const lastWithRetentionTime = 4
+	key := req.Key()
+	commit, isCommit := req.(*kmsg.OffsetCommitRequest)
+	if isCommit && commit.RetentionTimeMillis > 0 && v.oldest[key] <= lastWithRetentionTime {
+		return min(v.max(key), lastWithRetentionTime)
+	}
+	return v.max(key)
 }
 
 // update stores the result of an ApiVersions response. An API is unsupported if the broker's and the client's version
@@ -29,7 +42,9 @@ func (v *versions) update(keys []kmsg.ApiVersionsResponseApiKey) {
 		}
 		oldest, newest := clientVersions(k.ApiKey)
 		newest = min(newest, k.MaxVersion)
-		if newest >= max(oldest, k.MinVersion) {
+		oldest = max(oldest, k.MinVersion)
+		if newest >= oldest {
+			v.oldest[k.ApiKey] = oldest
 			v.newest[k.ApiKey] = newest + 1
 		}
 	}

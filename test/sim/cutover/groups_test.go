@@ -87,6 +87,31 @@ func TestPromoteIsRefusedWhileAGroupWouldRepeatRecordsAfterAGap(t *testing.T) {
 	})
 }
 
+func TestGroupThatIsDeletedJustBeforeAPromoteReadsEverythingAgain(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.runWithGroup()
+		for _, move := range []struct{ from, to *site }{{w.a, w.b}, {w.b, w.a}} {
+			move.to.AwaitCommitted(group, "orders", 0, move.from.committed("orders"))
+			_, err := move.from.Admin.DeleteGroup(t.Context(), group)
+			require.NoError(t, err)
+			m.promoteAndReverse()
+			require.Len(t, move.to.consume("orders", all), 10)
+		}
+	})
+}
+
+func TestShareGroupBlocksARebuild(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.runWithGroup()
+		w.b.Connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("orders"))
+		testkit.AwaitTrue(t, func() bool {
+			listed, err := w.b.Admin.ListGroups(t.Context(), "Stable")
+			return err == nil && slices.Contains(listed.Groups(), "workers")
+		})
+		m.refused(status.StandbyInUse, cutover.Rebuild, "orders")
+	})
+}
+
 func TestPromoteWaitsForMembersOnTheTarget(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m := w.runWithGroup()
