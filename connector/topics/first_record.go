@@ -25,9 +25,7 @@ var errReadAgain = errors.New("the configs of the target topic have just been ch
 //     than the source, an operator must decide.
 //   - Any other topic starts, and the ConflictMonitor reports the conflict. A route without config sync changes no config.
 //
-// It returns the source topics that must not start yet. The error is a *status.HaltError if an operator has to act. Call it
-// after the route has written its lineage records, because they keep the config sync of another route from reverting the
-// operator's change.
+// It returns the source topics that must not start yet. The error is a *status.HaltError if an operator has to act.
 func (m *Manager) BeforeFirstRecord(ctx context.Context, pairs []*Pair) (held map[string]error) {
 	held = map[string]error{}
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p *Pair) bool { return p.Configs == nil })

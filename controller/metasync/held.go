@@ -197,7 +197,7 @@ func (r *configRound) notes() []status.Condition {
 		// The reverse direction neither copies the held values back, nor halts for them. The standby still keeps less.
 		scope := cmdline.Scope{Topics: m.sourceNames(), Route: r.cfg.routeName}
 		message := fmt.Sprintf("target topic %s deletes records earlier than its source, where a change of %s was held at the "+
-			"cutover; revert that change on the target, or apply it with `causeway sync apply TOPIC --route ROUTE`",
+			"cutover; give both topics the intended value, or apply that change with `causeway sync apply TOPIC --route ROUTE`",
 			m.name, human.And(t.heldOnSource))
 		notes = append(notes, status.ConfigDiffers.Of(status.ScopeTopic, m.sources[0].Source, scope.Complete(message)))
 	}

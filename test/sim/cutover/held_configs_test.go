@@ -52,10 +52,8 @@ func TestRecordsThatTheSourceNeverHadKeepAChangeHeld(t *testing.T) {
 	for reason, meanwhile := range map[string]func(*world, *process){
 		"foreign gap": func(w *world, _ *process) { w.b.produce("orders", 2) },
 		"earlier source topic": func(w *world, p *process) {
-			_, err := w.a.Admin.DeleteTopic(w.t.Context(), "orders")
-			require.NoError(w.t, err)
+			require.NoError(w.t, w.a.fake.DeleteTopic("orders"))
 			w.a.createWith("orders", week)
-			w.a.produce("orders", 1)
 			p.awaitEvent(events.TopicRecreated)
 			p.caughtUp()
 		},
@@ -95,7 +93,6 @@ func TestOperatorAppliesAChangeThatACutoverHasLeftHeld(t *testing.T) {
 
 				shown := p.succeed("sync", "apply", "orders", "--yes")
 				require.Contains(t, string(shown), "0 of 3 records")
-				t.Log(string(shown))
 				require.NoError(t, w.b.checkConfigs("orders", day))
 				require.NoError(t, w.a.checkConfigs("orders", day))
 				p.awaitCondition(status.ConfigDiffers, false)
