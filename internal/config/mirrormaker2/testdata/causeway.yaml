@@ -13,7 +13,7 @@
 #   emit.heartbeats.enabled: Causeway neither writes nor mirrors heartbeats; monitor the recovery point instead
 #   topics.exclude: topics that end with -internal or .internal are excluded, as in Kafka 3; if you run MirrorMaker 2 of Kafka 4, replace that pattern with mm2.*\.internal and .*\.checkpoints\.internal
 #   topics: patterns skip the topics of the platform, such as _schemas and connect-offsets; to mirror one, add its name to route.topics.include
-#   sync.topic.configs.enabled: is on, and Causeway syncs retention, compaction, compression and max.message.bytes; list other configs in sync.configs.include
+#   sync.topic.configs.enabled: is on, and Causeway syncs retention, compaction, compression and max.message.bytes; list other configs in sync.configs.include; a value that would make an existing copy delete records earlier is held until you run `causeway sync apply`
 #   emit.checkpoints.enabled: Causeway writes no checkpoints topic, so RemoteClusterUtils no longer translates offsets
 #   groups.exclude: the groups of sink connectors are synced too; if they stay at their site, add connect-.* to sync.groups.exclude
 #   sync.topic.acls.enabled: is on, and Causeway also copies the ACLs of consumer groups; set sync.acls.enabled to false if a cluster has no authorizer

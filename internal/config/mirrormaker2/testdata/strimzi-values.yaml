@@ -9,7 +9,7 @@
 #   standby/spec.mirrors[0].sourceConnector.config.replication.policy.class: MirrorMaker 2 still adds the source alias to topics whose names end with heartbeats; if your applications have such a topic, give it that name in topics.rules
 #   topics.exclude: topics that end with -internal or .internal are excluded, as in Kafka 3; if you run MirrorMaker 2 of Kafka 4, replace that pattern with mm2.*\.internal and .*\.checkpoints\.internal
 #   isolation.level: aborted transactions are no longer copied; set isolation to read_uncommitted for the default of MirrorMaker 2
-#   sync.topic.configs.enabled: is on, and Causeway syncs retention, compaction, compression and max.message.bytes; list other configs in sync.configs.include
+#   sync.topic.configs.enabled: is on, and Causeway syncs retention, compaction, compression and max.message.bytes; list other configs in sync.configs.include; a value that would make an existing copy delete records earlier is held until you run `causeway sync apply`
 #   standby/spec.mirrors[0].checkpointConnector: Causeway writes no checkpoints topic, so RemoteClusterUtils no longer translates offsets
 #   sync.topic.acls.enabled: is on, and Causeway also copies the ACLs of consumer groups; set sync.acls.enabled to false if a cluster has no authorizer
 #
