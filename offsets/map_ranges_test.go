@@ -124,3 +124,21 @@ func TestCopiedBeforeNeverIncludesARecordThatTheTargetHas(t *testing.T) {
 		require.Equal(t, route.Range{From: 51, To: to}, c.CopiedBefore(target), target)
 	}
 }
+
+func TestCopiesFromFollowsTheRecordsOfAnEarlierCopy(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		source, target route.Offset
+		copied         int32
+		want           route.Offset
+	}{
+		"an empty target":           {source: 5, target: 5, copied: 5},
+		"a later start":             {source: 105, target: 5, copied: 5},
+		"an earlier mirror":         {source: 1100, target: 1100, copied: 100, want: 1000},
+		"no record since that copy": {source: 1100, target: 1100, want: 1100},
+		"an earlier source topic":   {source: 5, target: 55, copied: 5, want: 50},
+	} {
+		checkpoint := Checkpoint{SourceOffset: tc.source, TargetOffset: tc.target, Sequence: tc.copied, ProducerID: 1}
+		require.Equal(t, tc.want, checkpoint.CopiesFrom(), name)
+	}
+}

@@ -51,7 +51,7 @@ func TestLastingShorterRetentionNeedsNoOperator(t *testing.T) {
 func TestRecordsThatTheSourceNeverHadKeepAChangeHeld(t *testing.T) {
 	for reason, meanwhile := range map[string]func(*world, *process){
 		"foreign gap": func(w *world, _ *process) { w.b.produce("orders", 2) },
-		"earlier source topic": func(w *world, p *process) {
+		"surplus gap": func(w *world, p *process) {
 			require.NoError(w.t, w.a.fake.DeleteTopic("orders"))
 			w.a.createWith("orders", week)
 			p.awaitEvent(events.TopicRecreated)
