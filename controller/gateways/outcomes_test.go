@@ -116,6 +116,8 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 		}), continues},
 		"gateway's host":   {acl(func(b *admin.Binding) { b.Host = "10.0.0.1" }), continues},
 		"other host":       {acl(func(b *admin.Binding) { b.Host = "10.0.0.2" }), "acl_not_on_target"},
+		"gateway's subnet": {acl(func(b *admin.Binding) { b.Host = "10.0.0.0/24" }), continues},
+		"other subnet":     {acl(func(b *admin.Binding) { b.Host = "10.0.1.0/24" }), "acl_not_on_target"},
 		"other operation":  {acl(func(b *admin.Binding) { b.Operation = kmsg.ACLOperationRead }), "acl_not_on_target"},
 		"DENY":             {func(e *evidence) { e.to = withACLs(writeACL(nil), deny) }, "access_denied_on_target"},
 		"DENY of Describe": {func(e *evidence) { e.to = withACLs(writeACL(nil), denyDescribe) }, "access_denied_on_target"},

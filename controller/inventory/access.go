@@ -155,7 +155,7 @@ func (r *AccessReader) remember(found *facts) {
 	}
 	r.forecast = new(found.failover)
 	credentials := r.source.Credentials
-	r.source = NewAccess(found.source.acls, found.principal)
+	r.source = NewAccess(found.source.effectiveACLs(), found.principal)
 	r.source.noAuthorizer = found.source.noAuthorizer
 	r.source.Credentials = credentials
 }
@@ -210,12 +210,17 @@ func (r *AccessReader) afterCutover(ctx context.Context) (metasync.Forecast, err
 
 func readAccess(ctx context.Context, from *clients.Set, changes func(context.Context) (metasync.Forecast, error)) (access Access) {
 	listed, err := from.Admin.Bindings(ctx)
+	ignoresSubnets := false
+	if err == nil {
+		ignoresSubnets, err = from.Admin.IgnoresSubnets(ctx, listed.All)
+	}
 	if errors.Is(err, admin.ErrNoAuthorizer) {
 		access = NoAuthorizer()
 	} else if err == nil {
 		if forecast, err := changes(ctx); err == nil {
 			reader := from.Config.Identity().Principal
-			access = NewAccess(append(missing(listed.All, forecast.Deleted), forecast.Created...), reader)
+			effective := admin.Effective(listed.All, ignoresSubnets)
+			access = NewAccess(append(missing(effective, forecast.Deleted), forecast.Created...), reader)
 			access.superUser = slices.ContainsFunc(listed.All, func(acl admin.Binding) bool { // only present ACLs prove that
 				return acl.Resource == kmsg.ACLResourceTypeCluster
 			})

@@ -93,6 +93,13 @@ func (c *clientACLs) isClient(principal string) bool {
 	return open || c.clients.Has(principal) || !c.restricted[principal]
 }
 
+// isOfOtherTopics reports whether an ACL for producers belongs to a principal whose topic ACLs are all outside the route. It
+// is a client only if it uses a mirrored topic that is open to all principals, which no ACL shows.
+func (c *clientACLs) isOfOtherTopics(b admin.Binding) bool {
+	named := b.Principal == admin.AnyPrincipal || c.clients.Has(b.Principal)
+	return b.Resource != kmsg.ACLResourceTypeGroup && !named && c.restricted[b.Principal]
+}
+
 // neededFor returns the ACLs that the target needs in place of a source ACL. The ACLs of other teams need none.
 func (c *clientACLs) neededFor(b admin.Binding) []admin.Binding {
 	forProducers := b.Resource == kmsg.ACLResourceTypeTransactionalId || b.Operation == kmsg.ACLOperationIdempotentWrite

@@ -305,7 +305,7 @@ func (j *Job) syncNewItems(ctx context.Context, found []status.Condition) (synce
 		return false
 	}
 	isNew := func(code status.Code) bool { return status.Has(found, code) && !status.Has(latest.Conditions, code) }
-	if isNew(status.ACLNotOnTarget) {
+	if isNew(status.ACLNotOnTarget) || isNew(status.AccessNotRestricted) {
 		synced = j.deps.SyncNow(ctx, metasync.ACLs)
 	}
 	if isNew(status.ConfigDiffers) && j.deps.SyncNow(ctx, metasync.Configs) {

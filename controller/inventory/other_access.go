@@ -27,6 +27,11 @@ func (r *reader) readACLsOf(ctx context.Context, from *clients.Set, into *side) 
 		return err
 	}
 
+	into.ignoresSubnets, err = from.Admin.IgnoresSubnets(ctx, r.source.acls, into.acls)
+	if err != nil {
+		return err
+	}
+
 	// An ACL on the cluster resource may be the mirror's, because brokers can map its name to any principal.
 	allowsOnCluster := func(b admin.Binding) bool { return b.Resource == kmsg.ACLResourceTypeCluster && !b.Deny }
 	operations := wire.UnknownOperations
@@ -39,6 +44,9 @@ func (r *reader) readACLsOf(ctx context.Context, from *clients.Set, into *side) 
 	into.otherAccess = into.findOtherAccess(from.Config, operations, from == r.Source)
 	return nil
 }
+
+// effectiveACLs returns the ACLs that the cluster is known to apply.
+func (s *side) effectiveACLs() []admin.Binding { return admin.Effective(s.acls, s.ignoresSubnets) }
 
 // findOtherAccess returns the evidence that the ACLs do not show all access to a cluster, or "". operations are those of
 // the mirror on the cluster resource. They are unknown if an ACL could explain them.

@@ -63,13 +63,14 @@ type group struct {
 }
 
 type side struct {
-	configs      map[string]admin.TopicSettings
-	topics       map[string]wire.TopicMetadata
-	noAuthorizer bool
-	otherAccess  string // see findOtherAccess
-	acls         []admin.Binding
-	credentials  []wire.Credential
-	quotas       []wire.Quota
+	configs        map[string]admin.TopicSettings
+	topics         map[string]wire.TopicMetadata
+	noAuthorizer   bool
+	otherAccess    string // see findOtherAccess
+	acls           []admin.Binding
+	ignoresSubnets bool // see admin.Client.IgnoresSubnets
+	credentials    []wire.Credential
+	quotas         []wire.Quota
 }
 
 // reader collects the facts.

@@ -25,8 +25,8 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	f.topicsOf = f.topicsByPrincipal(acls)
 	clients := f.newClientACLs(acls, cfg.Groups)
 	found := slices.Concat(f.unknownParts(), uncoveredGroups(f.groups, cfg.Groups), f.uncoveredConfigs(cfg.Configs),
-		f.uncoveredACLs(acls, clients), f.deniedOnTarget(acls, clients.isClient), f.uncoveredUsers(clients.isClient),
-		f.uncleanElections(cfg), f.failover.Limits, f.connectors)
+		f.uncoveredACLs(acls, clients), f.deniedOnTarget(clients.isClient), f.revokedAccess(acls),
+		f.uncoveredUsers(clients.isClient), f.uncleanElections(cfg), f.failover.Limits, f.connectors)
 	for _, t := range f.topics {
 		if names := groups.PurgingGroups(t.Source); len(names) > 0 && !slices.ContainsFunc(names, cfg.Groups.Selects) {
 			found = append(found, status.CopiesNotPurged.Of(status.ScopeTopic, t.Source,
@@ -182,17 +182,23 @@ func (f *facts) uncoveredACLs(source admin.BindingIndex, clients *clientACLs) (f
 	if !f.aclsKnown() {
 		return nil
 	}
-	target := admin.NewBindingIndex(slices.Concat(f.target.acls, f.failover.ACLs))
+	target := admin.NewBindingIndex(slices.Concat(f.target.effectiveACLs(), f.failover.ACLs))
 	check := func(b, needed admin.Binding, topics ...string) {
+		cause := ""
+		if b.ForSubnet() && f.target.ignoresSubnets {
+			cause = "the target ignores " + b.String() + ", because a subnet as host needs metadata.version 4.4-IV1"
+		}
 		switch {
 		case f.target.noAuthorizer:
 			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, partACLs,
 				"the source has ACLs, and the target has no authorizer"))
 		case target.Covers(needed), clients.local[b.Principal] && !b.Deny:
 		case b.Deny:
-			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, b.String(), "").For(topics...))
+			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, b.String(), cause).For(topics...))
+		case b.Resource != kmsg.ACLResourceTypeTopic && clients.isOfOtherTopics(b):
+			found = append(found, status.ClientACLNotCopied.Of(status.ScopeResource, b.String(), cause).For(topics...))
 		default:
-			found = append(found, status.ACLNotOnTarget.Of(status.ScopeResource, b.String(), "").For(topics...))
+			found = append(found, status.ACLNotOnTarget.Of(status.ScopeResource, b.String(), cause).For(topics...))
 		}
 	}
 	for _, t := range f.topics {
@@ -255,10 +261,12 @@ func (f *facts) openTopicItem(target admin.BindingIndex, t metasync.Topic) statu
 }
 
 // deniedOnTarget returns the DENY ACLs of the target that override access which the source allows.
-func (f *facts) deniedOnTarget(source admin.BindingIndex, isClient func(string) bool) (found []status.Condition) {
+func (f *facts) deniedOnTarget(isClient func(string) bool) (found []status.Condition) {
 	if !f.aclsKnown() {
 		return nil
 	}
+	sourceACLs := f.source.effectiveACLs()
+	source := admin.NewBindingIndex(sourceACLs)
 	check := func(deny, renamed admin.Binding, allowed []admin.Binding, matters func(principal string) bool) {
 		if slices.ContainsFunc(allowed, func(allow admin.Binding) bool {
 			lost, overlaps := overridden(allow, renamed)
@@ -271,7 +279,7 @@ func (f *facts) deniedOnTarget(source admin.BindingIndex, isClient func(string) 
 			found = append(found, status.AccessDeniedOnTarget.Of(status.ScopeResource, deny.String(), "").For(topics...))
 		}
 	}
-	denies := slices.DeleteFunc(slices.Clone(f.target.acls), func(b admin.Binding) bool {
+	denies := slices.DeleteFunc(missing(f.target.effectiveACLs(), f.failover.Deleted), func(b admin.Binding) bool {
 		ownGroup := b.Resource == kmsg.ACLResourceTypeGroup && selection.OwnGroup(b.Name)
 		return !b.Deny || b.Operation == kmsg.ACLOperationClusterAction || ownGroup
 	})
@@ -301,7 +309,26 @@ func (f *facts) deniedOnTarget(source admin.BindingIndex, isClient func(string) 
 			// It is unknown which of these resources are in use.
 			check(deny, deny, allowAll(deny.Resource), isClient)
 		default:
-			check(deny, deny, f.source.acls, isClient)
+			check(deny, deny, sourceACLs, isClient)
+		}
+	}
+	return found
+}
+
+// revokedAccess returns the ACLs of the target that give access which was revoked on the source.
+func (f *facts) revokedAccess(source admin.BindingIndex) (found []status.Condition) {
+	if !f.aclsKnown() || f.source.noAuthorizer || len(f.failover.OwnerGrants) == 0 {
+		return nil
+	}
+	after := admin.NewBindingIndex(append(missing(f.target.effectiveACLs(), f.failover.Deleted), f.failover.Created...))
+	for i := range f.failover.OwnerGrants {
+		grant := &f.failover.OwnerGrants[i]
+		denial := grant.Access
+		denial.Name = grant.Topic.Target
+		denial.Deny = true
+		if !source.Covers(grant.Access) && !after.Covers(denial) {
+			item := status.RevokedAccessRemains.Of(status.ScopeResource, grant.ACL.String(), "")
+			found = append(found, item.For(grant.Topic.Source))
 		}
 	}
 	return found
@@ -321,7 +348,7 @@ func overridden(allow, deny admin.Binding) (lost admin.Binding, overlaps bool) {
 	if deny.Principal == admin.AnyPrincipal {
 		lost.Principal = allow.Principal
 	}
-	if deny.Host == admin.AnyHost {
+	if deny.IncludesHost(allow.Host) {
 		lost.Host = allow.Host
 	}
 	if deny.Operation == kmsg.ACLOperationAll {

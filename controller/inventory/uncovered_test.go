@@ -17,6 +17,7 @@ import (
 )
 
 // acls parses lines such as "allow app read topic ord*". A name that ends with * is a prefix, unless it is the wildcard.
+// A sixth word is the host.
 func acls(lines ...string) (all []admin.Binding) {
 	for _, line := range lines {
 		words := strings.Fields(line)
@@ -25,6 +26,9 @@ func acls(lines ...string) (all []admin.Binding) {
 		b.Resource, _ = kmsg.ParseACLResourceType(words[3])
 		if b.Name != "*" {
 			b.Name, b.Prefixed = strings.CutSuffix(b.Name, "*")
+		}
+		if len(words) > 5 {
+			b.Host = words[5]
 		}
 		all = append(all, b)
 	}
@@ -175,6 +179,21 @@ func TestUncoveredItems(t *testing.T) {
 			source: []string{"deny app read topic orders"}, target: []string{"allow app read topic copy"},
 			want: []string{item(status.AccessNotRestricted, "DENY User:app READ on TOPIC orders from host *")},
 		},
+		"producer of another topic beside a topic that is open to all": {
+			source: []string{"allow * write topic orders", "allow app write topic clicks", transacts},
+			target: []string{"allow * write topic copy"},
+			want:   []string{item(status.ClientACLNotCopied, acls(transacts)[0].String())},
+		},
+		"subnet that contains the host": {source: []string{writes + " 10.1.0.0/16"}, target: []string{"allow app write topic copy 10.0.0.0/8"}},
+		"subnets that the target ignores": {
+			change: func(f *facts) { f.target.ignoresSubnets = true },
+			source: []string{writes + " 10.0.0.0/8", "deny app write topic orders 10.1.0.0/16"},
+			target: []string{"allow app write topic copy 10.0.0.0/8", "deny app write topic copy 10.1.0.0/16"},
+			want: append(lacks(writes+" 10.0.0.0/8"),
+				item(status.AccessNotRestricted, "DENY User:app WRITE on TOPIC orders from host 10.1.0.0/16")),
+		},
+		"target denies a subnet of the host": denies("deny app write topic copy 10.0.0.0/8", true, nil, writes+" 10.0.0.1"),
+		"target denies another subnet":       denies("deny app write topic copy 10.0.0.0/8", false, nil, writes+" 11.0.0.0/8"),
 		"target without an authorizer": {
 			source: []string{writes, transacts}, change: func(f *facts) { f.target.noAuthorizer = true }, want: []string{item(status.AccessNotRestricted, partACLs)},
 		},

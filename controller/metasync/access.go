@@ -51,7 +51,7 @@ func allowed(acls []admin.Binding, op kmsg.ACLOperation, mirror string, others .
 	for principal, own := range byPrincipal {
 		all := slices.Concat(own, byPrincipal[admin.AnyPrincipal])
 		for _, allow := range all {
-			overrides := func(d admin.Binding) bool { return d.Deny && (d.Host == admin.AnyHost || d.Host == allow.Host) }
+			overrides := func(d admin.Binding) bool { return d.Deny && d.IncludesHost(allow.Host) }
 			if !allow.Deny && !slices.ContainsFunc(all, overrides) {
 				found[principal] = true
 			}

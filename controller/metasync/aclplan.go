@@ -75,6 +75,8 @@ type aclInput struct {
 	deadLetter  func(source string) string // see Config.DeadLetterTopic
 	dropLoops   bool
 	literalOnly bool // the target does not support prefixed ACLs
+	// ignoresSubnets is true if an ACL for a subnet has no effect on the target. target then omits those ACLs.
+	ignoresSubnets bool
 	// released has the target topics that a Release has handed to the applications, and that are not mirrored again.
 	released map[string]bool
 	reverse  bool // see Deps.Forward
@@ -82,6 +84,8 @@ type aclInput struct {
 	clients principals
 	// wholePrefixes has the prefixed ACLs that a Release may create in place of literal ACLs.
 	wholePrefixes []admin.Binding
+	// grantsPrefix is choice.grantsPrefix. Only a Release sets it.
+	grantsPrefix func(admin.Binding) bool
 }
 
 // aclPlanner collects the ACLs that the target should have.
@@ -288,6 +292,8 @@ func (p *aclPlanner) wantUnlessUnsafe(acl admin.Binding, denies []admin.Binding,
 	switch {
 	case p.locksOutMoved(acl):
 		p.want(acl, Skipped, "the principal uses a promoted topic on the target")
+	case p.ignoresSubnets && acl.ForSubnet():
+		p.want(acl, Skipped, "the target would ignore the ACL, because a subnet as host needs metadata.version 4.4-IV1")
 	case p.unsupported(acl):
 		p.want(acl, Skipped, "a target before Kafka 2.0 does not support prefixed ACLs")
 	case p.locksOut(acl):
@@ -311,12 +317,12 @@ func (p *aclPlanner) locksOut(b admin.Binding) bool {
 }
 
 func (p *aclPlanner) locksOutMoved(b admin.Binding) bool {
-	return b.Deny && isClientACL(b) && !isDirectionTag(b) && p.frozen(b) && !p.present[b]
+	return b.Deny && isClientACL(b) && !isDirectionTag(b) && p.moved.overlaps(b.Principal) && !p.present[b]
 }
 
-// unsupported reports whether the target cannot store a client ACL. A prefixed topic ACL becomes literal ACLs instead.
+// unsupported reports whether the target cannot apply an ACL. A prefixed topic ACL becomes literal ACLs instead.
 func (p *aclPlanner) unsupported(b admin.Binding) bool {
-	return p.literalOnly && b.Prefixed && isClientACL(b)
+	return p.literalOnly && b.Prefixed && isClientACL(b) || p.ignoresSubnets && b.ForSubnet()
 }
 
 // overlap reports whether two ACLs apply to a common resource.
@@ -365,7 +371,7 @@ func (p *aclPlanner) planOwnedPrefixes() (kept []admin.Binding) {
 		if b.Resource != kmsg.ACLResourceTypeTopic || !b.Prefixed || !p.present[b] || p.stays(b) || !p.coversMirrored(b) {
 			continue
 		}
-		mayStay := p.releasing() && (b.Deny || readOnly(b.Operation) || slices.Contains(p.wholePrefixes, b))
+		mayStay := p.releasing() && (b.Deny || readOnly(b.Operation) && p.grantsPrefix(b) || slices.Contains(p.wholePrefixes, b))
 		unwantedOn := func(m *mirrored) bool { return b.Matches(m.name) && !p.stays(literalOn(b, m.name)) }
 		if mayStay && !slices.ContainsFunc(p.topics, unwantedOn) {
 			kept = append(kept, b)
@@ -457,10 +463,17 @@ func (p *aclPlanner) staysPrefixed(acl admin.Binding) bool {
 // deletions returns the ACLs that the route has created and that the target should no longer have. The ACLs of former
 // topics and the client ACLs of their clients are kept.
 func (p *aclPlanner) deletions() (changes []Change) {
+	var frozenAllows []admin.Binding
+	for b := range p.owned {
+		if isClientACL(b) && !b.Deny && p.present[b] && p.frozen(b) {
+			frozenAllows = append(frozenAllows, b)
+		}
+	}
+
 	for b := range p.owned {
 		synced := p.planned[b.Name] || b.Prefixed && p.coversMirrored(b)
-		if isClientACL(b) { // a DENY that the source has dropped must not lock out the clients of a Release
-			synced = !p.frozen(b) || b.Deny && !isDirectionTag(b) && p.clients.overlaps(b.Principal)
+		if isClientACL(b) {
+			synced = p.followsSource(b, frozenAllows)
 		}
 		if !synced || p.stays(b) {
 			continue
@@ -475,16 +488,34 @@ func (p *aclPlanner) deletions() (changes []Change) {
 	return changes
 }
 
+// followsSource reports whether a client ACL of the route is deleted if the plan does not want it.
+func (p *aclPlanner) followsSource(b admin.Binding, frozenAllows []admin.Binding) bool {
+	if !b.Deny || isDirectionTag(b) {
+		return !p.frozen(b)
+	}
+	if p.clients.overlaps(b.Principal) && !p.onSource.Covers(b) {
+		return true // a DENY that the source has dropped must not lock out the clients of a Release
+	}
+	// An ALLOW for all principals stays with the clients that have moved, and so must its exceptions.
+	isException := slices.ContainsFunc(frozenAllows, func(allow admin.Binding) bool {
+		return overlap(b, allow) && restricts(b, allow)
+	})
+	return !isException && (!p.frozen(b) || p.clients.overlaps(b.Principal))
+}
+
 func samePrincipal(a, b string) bool {
 	return a == b || a == admin.AnyPrincipal || b == admin.AnyPrincipal
 }
 
-// restricts reports whether a DENY takes away a part of what an ALLOW on the same resource grants. It ignores the hosts.
-// Most operations imply Describe.
+// restricts reports whether a DENY takes away a part of what an ALLOW on the same resource grants.
+// Most operations imply Describe, and AlterConfigs implies DescribeConfigs.
 func restricts(deny, allow admin.Binding) bool {
 	restricting := []kmsg.ACLOperation{allow.Operation, kmsg.ACLOperationAll, kmsg.ACLOperationDescribe}
+	if allow.Operation == kmsg.ACLOperationAlterConfigs {
+		restricting = append(restricting, kmsg.ACLOperationDescribeConfigs)
+	}
 	sameOperation := allow.Operation == kmsg.ACLOperationAll || slices.Contains(restricting, deny.Operation)
-	return samePrincipal(deny.Principal, allow.Principal) && sameOperation
+	return samePrincipal(deny.Principal, allow.Principal) && sameOperation && deny.MayShareHost(allow)
 }
 
 // operationsOf returns the operations that are planned for a topic ACL. ALLOW ALL is withheld, so its read-only part is

@@ -14,13 +14,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 )
 
-// acl parses text such as "allow alice read topic orders". A name that ends with "+" is a prefix.
+// acl parses text such as "allow alice read topic orders". A name that ends with "+" is a prefix. A sixth word is the host.
 func acl(text string) admin.Binding {
 	f := strings.Fields(text)
 	b := admin.Binding{Deny: f[0] == "deny", Principal: "User:" + f[1], Host: "*"}
 	b.Operation, _ = kmsg.ParseACLOperation(f[2])
 	b.Resource, _ = kmsg.ParseACLResourceType(f[3])
 	b.Name, b.Prefixed = strings.CutSuffix(f[4], "+")
+	if len(f) > 5 {
+		b.Host = f[5]
+	}
 	return b
 }
 
@@ -101,6 +104,20 @@ func TestACLPlan(t *testing.T) {
 			source: "deny mirror write topic orders; deny * read topic orders; allow u read topic orders; allow u read topic orders2",
 			want: `skipped create deny mirror write topic a.orders; skipped create deny * read topic a.orders;
 				blocked create allow u read topic a.orders; pending create allow u read topic a.orders2`,
+		},
+		"a target that matches subnets gets their ACLs": {
+			source: "allow u read topic orders 10.0.0.0/8; deny u read topic orders 10.1.0.0/16",
+			want:   "pending create allow u read topic a.orders 10.0.0.0/8; pending create deny u read topic a.orders 10.1.0.0/16",
+		},
+		"a DENY that the target would ignore withholds every ALLOW that it restricts": {
+			source: `deny u read topic orders 2001:db8::/32; allow u read topic ord+; allow * read topic orders 2001:db8:0:0:0:0:0:1;
+				allow u read topic orders 10.0.0.1; allow v read topic orders`,
+			owned:  "allow u read topic a.ord+",
+			change: func(in *aclInput) { in.ignoresSubnets = true },
+			want: `skipped create deny u read topic a.orders 2001:db8::/32; blocked create allow u read topic a.orders;
+				blocked create allow * read topic a.orders 2001:db8:0:0:0:0:0:1; pending delete allow u read topic a.ord+;
+				pending create allow u read topic a.orders2; pending create allow u read topic a.orders 10.0.0.1;
+				pending create allow v read topic a.orders`,
 		},
 		"a topic that is being padded is not readable": {
 			source: "allow u read topic ord+", change: func(in *aclInput) { in.topics[0].waiting = "padding" },

@@ -82,13 +82,13 @@ func (s *Syncer) setOwned(ctx context.Context, bindings []admin.Binding, owned b
 type aclRound struct {
 	*Syncer
 
-	now      *snapshot
-	in       *aclInput
-	source   *sourceACLs
-	known    knownACLs
-	prefixes map[string]string // see aclInput.prefixes
-	changes  []Change
-	failed   principals // the principals for which a change has failed
+	now        *snapshot
+	in         *aclInput
+	source     *sourceACLs
+	known      knownACLs
+	prefixes   map[string]string // see aclInput.prefixes
+	changes    []Change
+	unfinished []admin.Binding // the ACLs whose change has failed, or was not tried after a failure
 }
 
 // errNoACLs means that the source has never had ACLs. The plan shows this error, but a round has nothing to do and
@@ -98,7 +98,7 @@ var errNoACLs = errors.New("there are no ACLs to copy")
 // newACLRound reads the target's ACLs and the route's state. source is nil if the source is not read. The input of the
 // result has no ACLs of the source yet.
 func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceACLs) (*aclRound, error) {
-	current := &aclRound{Syncer: s, now: now, source: source, failed: principals{}}
+	current := &aclRound{Syncer: s, now: now, source: source}
 	owned, err := s.readOwned(ctx)
 	if err != nil {
 		return nil, err
@@ -118,21 +118,27 @@ func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceA
 	} else if err != nil {
 		return nil, err
 	}
+	ignoresSubnets, err := s.deps.Target.Admin.IgnoresSubnets(ctx, current.known.source, target.All)
+	if err != nil {
+		return nil, err
+	}
+
 	current.in = &aclInput{
-		target:      target.All,
-		sourceID:    now.sourceID,
-		targetID:    now.target.ClusterID,
-		owned:       owned,
-		literalOnly: target.LiteralOnly,
-		topics:      now.topics,
-		origins:     now.origins(s.deps.TargetName),
-		readers:     *s.readers.Load(),
-		onSource:    admin.NewBindingIndex(current.known.source),
-		released:    map[string]bool{},
-		reverse:     s.deps.Forward != nil,
-		principal:   s.deps.Target.Config.Identity().Principal,
-		deadLetter:  s.cfg.DeadLetterTopic,
-		dropLoops:   s.cfg.DropLoops,
+		ignoresSubnets: ignoresSubnets,
+		target:         admin.Effective(target.All, ignoresSubnets),
+		sourceID:       now.sourceID,
+		targetID:       now.target.ClusterID,
+		owned:          owned,
+		literalOnly:    target.LiteralOnly,
+		topics:         now.topics,
+		origins:        now.origins(s.deps.TargetName),
+		readers:        *s.readers.Load(),
+		onSource:       admin.NewBindingIndex(current.known.source),
+		released:       map[string]bool{},
+		reverse:        s.deps.Forward != nil,
+		principal:      s.deps.Target.Config.Identity().Principal,
+		deadLetter:     s.cfg.DeadLetterTopic,
+		dropLoops:      s.cfg.DropLoops,
 	}
 	for name := range current.known.releases {
 		current.in.released[name] = true
@@ -310,7 +316,7 @@ func (r *aclRound) apply(ctx context.Context) error {
 }
 
 // applyChanges changes the ACLs in an order in which no principal has more access than it has before or afterwards, and
-// in which an ACL is replaced without an interruption. After a failure, the later steps for that principal wait for the
+// in which an ACL is replaced without an interruption. After a failure, the changes that depend on it wait for the
 // next round.
 //
 // CreateAcls and DeleteAcls are not atomic: each ACL has its own result, and takes effect on its own. If an ALLOW for
@@ -320,11 +326,10 @@ func (r *aclRound) applyChanges(ctx context.Context) (err error) {
 		action Action
 		deny   bool
 	}{{Create, true}, {Create, false}, {Delete, false}, {Delete, true}} {
-		var changes []*Change
-		for i := range r.changes {
-			c := &r.changes[i]
-			if c.Status == Pending && c.Action == step.action && c.binding.Deny == step.deny && !r.mustWait(c) {
-				changes = append(changes, c)
+		var due []*Change
+		for _, c := range pointers(r.changes) {
+			if c.Status == Pending && c.Action == step.action && c.binding.Deny == step.deny {
+				due = append(due, c)
 			}
 		}
 
@@ -332,20 +337,27 @@ func (r *aclRound) applyChanges(ctx context.Context) (err error) {
 		if step.action == Create {
 			send = r.create
 		}
-		stepErr := send(ctx, changes)
+		stepErr := send(ctx, slices.DeleteFunc(slices.Clone(due), r.mustWait))
 		err = cmp.Or(err, stepErr) // the later steps still run for the other principals
 
-		for _, c := range changes {
+		for _, c := range due {
 			if c.Status != Applied {
-				r.failed[c.binding.Principal] = true
+				r.unfinished = append(r.unfinished, c.binding)
 			}
 		}
 	}
 	return err
 }
 
+// mustWait reports whether a change depends on an unfinished one. A revocation waits only for the ACL that replaces it.
 func (r *aclRound) mustWait(c *Change) bool {
-	return r.failed.overlaps(c.binding.Principal)
+	revokes := c.Action == Delete && !c.binding.Deny
+	return slices.ContainsFunc(r.unfinished, func(b admin.Binding) bool {
+		if revokes {
+			return c.binding.Covers(b) || b.Covers(c.binding)
+		}
+		return samePrincipal(b.Principal, c.binding.Principal)
+	})
 }
 
 func bindingsOf(changes []*Change) []admin.Binding {

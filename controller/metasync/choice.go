@@ -96,10 +96,19 @@ func (r *aclRound) choose() *choice {
 	return chosen
 }
 
+// clientACLsOf returns the client ACLs of some principals. An ALLOW for all principals comes with the DENY ACLs that
+// restrict it, also those of other principals, unless the target's owner has created that ALLOW too.
 func (c *choice) clientACLsOf(clients principals) (acls []admin.Binding) {
+	isException := func(deny admin.Binding) bool {
+		return deny.Deny && slices.ContainsFunc(c.byPrincipal[admin.AnyPrincipal], func(allow admin.Binding) bool {
+			return !allow.Deny && overlap(deny, allow) && restricts(deny, allow) && !c.foreign.Covers(allow)
+		})
+	}
 	for principal, own := range c.byPrincipal {
-		if clients.overlaps(principal) {
-			acls = append(acls, own...)
+		for _, b := range own {
+			if clients.overlaps(principal) || len(clients) > 0 && isException(b) {
+				acls = append(acls, b)
+			}
 		}
 	}
 	return acls
@@ -134,14 +143,18 @@ func (c *choice) resolve(all []admin.Binding, own ownACLs, target string) []admi
 	}
 
 	// A broker lets a DENY override every ALLOW. An ALLOW that the target lacks must therefore come with the DENY ACLs
-	// that restrict it, even with ignored ones. Otherwise it would grant more than it does on the source.
+	// that restrict it, even with ignored ones. Otherwise it would grant more than it does on the source. The same holds
+	// for the target's own ALLOW on a topic: during a disaster, an operator can lock a principal out only on the standby.
+	allows := slices.DeleteFunc(slices.Clone(chosen), func(b admin.Binding) bool { return c.foreign.Covers(onTarget(b)) })
+	if target != "" {
+		allows = append(allows, c.foreign.On(kmsg.ACLResourceTypeTopic, target)...)
+	}
 	var denies []admin.Binding
 	for _, deny := range ignored {
 		needsDeny := func(allow admin.Binding) bool {
-			restricted := !allow.Deny && overlap(onTarget(deny), onTarget(allow)) && restricts(deny, allow)
-			return restricted && !c.foreign.Covers(onTarget(allow))
+			return !allow.Deny && overlap(onTarget(deny), onTarget(allow)) && restricts(deny, allow)
 		}
-		if deny.Deny && slices.ContainsFunc(chosen, needsDeny) {
+		if deny.Deny && slices.ContainsFunc(allows, needsDeny) {
 			denies = append(denies, deny)
 		}
 	}

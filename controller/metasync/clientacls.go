@@ -47,7 +47,6 @@ func (p *aclPlanner) planClientACLs() {
 			if b != directionTag(p.targetID) && !p.releasing() && !p.reverse {
 				copies = append(copies, b)
 			}
-		case strings.HasPrefix(b.Name, internalGroups):
 		case p.releasing() || b.Resource == kmsg.ACLResourceTypeGroup:
 			candidates = append(candidates, b)
 		}
@@ -137,12 +136,12 @@ func (s *clientScope) copiesOf(source []admin.Binding) (copies []admin.Binding) 
 	for _, b := range source {
 		readers := s.users.Groups(b, s.readers)
 		if s.belongs(b, readers) {
-			reached := s.reaches(b)
-			if reached == "" || s.present[b] && s.keepsCopies() {
+			obstacle := s.obstacle(b)
+			if obstacle == "" || s.present[b] && s.keepsCopies() {
 				copies = append(copies, b)
 				continue
 			}
-			s.reportNarrowed(b, reached)
+			s.reportNarrowed(b, obstacle)
 		}
 		copies = append(copies, s.literalCopies(b, readers)...)
 		if b.Deny {
@@ -166,14 +165,28 @@ func (s *clientScope) copiesOf(source []admin.Binding) (copies []admin.Binding) 
 // group that has stopped or has moved to the target is no longer among the readers.
 func (s *clientScope) belongs(b admin.Binding, readers []string) bool {
 	switch forAll := b.Principal == admin.AnyPrincipal; {
+	case strings.HasPrefix(b.Name, internalGroups): // a DENY is still copied with an ALLOW that it restricts
+		return false
 	case len(readers) > 0, s.present[b] && s.owned[b]:
 		return true
 	case b.Resource != kmsg.ACLResourceTypeGroup:
-		return forAll || s.users.allWrite || s.users.Has(b.Principal)
+		return forAll || s.users.Has(b.Principal)
 	case forAll:
 		return b.Name == "*" && len(s.users.topicsOf) > 0
 	}
 	return s.users.Has(b.Principal)
+}
+
+// obstacle returns why an ACL that belongs to the route cannot be copied as it is, or "".
+func (s *clientScope) obstacle(b admin.Binding) string {
+	if reached := s.reaches(b); reached != "" {
+		return "another team on the target has " + reached
+	}
+	// If all principals may read a topic, any principal with a wildcard may be running one of its groups.
+	if b.Name == "*" && !b.Deny && b.Principal != admin.AnyPrincipal && !s.users.Has(b.Principal) {
+		return "no ACL of a mirrored topic names the principal"
+	}
+	return ""
 }
 
 // reaches names a topic or an ACL of another team that keeps an ACL from being copied as it is, or returns "".
@@ -224,7 +237,7 @@ func (s *clientScope) literalCopies(b admin.Binding, readers []string) (copies [
 }
 
 // reportNarrowed makes a Release warn that applications cannot use further groups or transactional IDs.
-func (s *clientScope) reportNarrowed(b admin.Binding, reached string) {
+func (s *clientScope) reportNarrowed(b admin.Binding, obstacle string) {
 	if !s.releasing() || b.Deny || !concerns(b, clientOperation(b.Resource)) {
 		return
 	}
@@ -233,7 +246,7 @@ func (s *clientScope) reportNarrowed(b admin.Binding, reached string) {
 		effect = "only for existing groups"
 	}
 	c := Change{Kind: ACLs, Action: Create, Name: b.String(), binding: b}
-	c.lose(effect + ", because another team on the target has " + reached)
+	c.lose(effect + ", because " + obstacle)
 	s.wanted[b] = c
 }
 

@@ -31,6 +31,26 @@ func TestClientACLsDoNotReachOtherTeams(t *testing.T) {
 			source: "allow * read topic orders; allow app read group bill+; allow logs read group logs; allow logs write transactionalid logs",
 			copied: "allow * read topic orders; allow app read group bill+",
 		},
+		"a topic that all principals may write to makes no principal a client": {
+			source: `allow * write topic orders; allow pay write topic payroll; allow pay write transactionalid pay;
+				allow pay idempotentwrite cluster kafka-cluster; allow pay read group *; allow pay read group pay`,
+			released: "allow * write topic orders",
+		},
+		"a topic that all principals may read copies no wildcard of theirs": {
+			source: "allow * read topic orders; allow pay read group *",
+			copied: "allow * read topic orders; allow pay read group billing",
+		},
+		"producer ACLs for all principals keep their exceptions": {
+			source: app + `allow * write transactionalid tx+; deny eve write transactionalid *;
+				allow * idempotentwrite cluster kafka-cluster; deny eve all cluster kafka-cluster`,
+			copied: app,
+			released: `allow * write transactionalid tx+; deny eve write transactionalid tx+;
+				allow * idempotentwrite cluster kafka-cluster; deny eve idempotentwrite cluster kafka-cluster`,
+		},
+		"a wildcard keeps its exception for the mirror's groups": {
+			source: app + "allow app read group *; deny app all group __causeway.+",
+			copied: app + "allow app read group *; deny app all group __causeway.+",
+		},
 		"any principal keeps its ACL on a group of the route": {
 			source: app + "allow exporter describe group billing; allow exporter describe group logs",
 			copied: app + "allow exporter describe group billing",
@@ -84,6 +104,8 @@ func TestClientACLsDoNotReachOtherTeams(t *testing.T) {
 			f.SetReaders(nil) // a new leader that has never reached the source
 			require.NoError(t, f.sync())
 			require.Equal(t, tc.warns, status.Has(f.promote(false).Warnings, status.PrefixNotReleased))
+			f.requireTargetACLs(tc.foreign + ";" + tc.copied + ";" + tc.released)
+			require.NoError(t, f.sync())
 			f.requireTargetACLs(tc.foreign + ";" + tc.copied + ";" + tc.released)
 		})
 	}

@@ -16,7 +16,7 @@ type Readers map[string][]string
 // use it, so that the readiness requires the ACLs that ACL sync copies. The zero value is empty.
 type Clients struct {
 	topicsOf map[string]map[string]bool // the source topics to which each principal has access
-	allRead  bool                       // all principals may read a topic
+	allRead  map[string]bool            // the source topics that all principals may read
 	allWrite bool                       // all principals may write to a topic
 }
 
@@ -25,6 +25,7 @@ type Clients struct {
 func (c *Clients) Add(acls []admin.Binding, topic, mirror string) {
 	if c.topicsOf == nil {
 		c.topicsOf = map[string]map[string]bool{}
+		c.allRead = map[string]bool{}
 	}
 	for _, b := range acls {
 		forAll := b.Principal == admin.AnyPrincipal
@@ -35,7 +36,9 @@ func (c *Clients) Add(acls []admin.Binding, topic, mirror string) {
 			c.topicsOf[b.Principal] = map[string]bool{}
 		}
 		c.topicsOf[b.Principal][topic] = true
-		c.allRead = c.allRead || forAll && concerns(b, reads)
+		if forAll && concerns(b, reads) {
+			c.allRead[topic] = true
+		}
 		c.allWrite = c.allWrite || forAll && concerns(b, writes)
 	}
 }
@@ -44,7 +47,7 @@ func (c *Clients) Add(acls []admin.Binding, topic, mirror string) {
 func (c *Clients) Has(principal string) bool { return c.topicsOf[principal] != nil }
 
 // AllOnlyRead reports whether all principals may read a topic, but may write to none.
-func (c *Clients) AllOnlyRead() bool { return c.allRead && !c.allWrite }
+func (c *Clients) AllOnlyRead() bool { return len(c.allRead) > 0 && !c.allWrite }
 
 // Groups returns those of the readers to which an ACL applies. A prefixed or wildcard ACL counts only for the groups that
 // read a topic of its principal.
@@ -60,7 +63,7 @@ func (c *Clients) Groups(b admin.Binding, readers Readers) (groups []string) {
 	}
 
 	mayUse := func(topic string) bool {
-		return b.Principal == admin.AnyPrincipal || c.topicsOf[b.Principal][topic] || c.topicsOf[admin.AnyPrincipal][topic]
+		return b.Principal == admin.AnyPrincipal || c.topicsOf[b.Principal][topic] || c.allRead[topic]
 	}
 	for name, topics := range readers {
 		// A literal ACL for a group with the name "*" would be a wildcard.

@@ -26,10 +26,13 @@
 //   - A config that the target does not apply is reported once and then left out, unless records depend on it (dropped.go).
 //   - A principal gets no access to a target topic that it lacks on the topic's source, and no write access before the
 //     topic is promoted. Release grants only what the source granted when it was last read.
+//   - An ALLOW is never copied or stored without the DENY ACLs that restrict it. An ACL that the target would ignore, such as
+//     one for a subnet before Kafka 4.4, is not copied, and does not count if the target has it.
 //   - After Release, the source has no influence on the topic's configs and ACLs, or on the client ACLs of its clients.
 //   - Release creates a prefixed ACL only if it gives no new access to a topic that is not promoted, or that a
 //     route may discover.
-//   - A round trip without other changes leaves the ACLs of both clusters as they were.
+//   - A round trip without other changes leaves the ACLs of both clusters as they were, unless the standby had a DENY
+//     of its own that restricts an ALLOW of the first cluster.
 //
 // docs/adr/023-config-and-acl-sync.md explains the design.
 package metasync

@@ -16,6 +16,8 @@ type Forecast struct {
 	ACLs []admin.Binding
 	// Created and Deleted are the changes that the failover would make to the ACLs of the target.
 	Created, Deleted []admin.Binding
+	// OwnerGrants are the ACLs of the target that a revocation on the source does not remove.
+	OwnerGrants []OwnerGrant
 	// Configs are the configs that the failover would set, by target topic.
 	Configs map[string]map[string]string
 	// Synced is true for the target topics that config sync changes. A change that it holds is no difference there.
@@ -31,6 +33,7 @@ func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, e
 	result, err := s.Release(ctx, Request{Topics: topics, WholeRoute: true, DryRun: true})
 	forecast := Forecast{ACLs: result.ignored, Configs: map[string]map[string]string{}, Limits: result.limits}
 	forecast.Synced = result.synced
+	forecast.OwnerGrants = result.grants
 	for _, c := range pointers(result.Changes) {
 		switch {
 		case c.Action == Create:

@@ -370,6 +370,13 @@ func (w *world) checkReleased(from int, name string, released Released, target [
 			return w.applies(from, b, a) && slices.ContainsFunc(released.Warnings, warns)
 		})
 	}
+	// A topic that all principals may write to does not make them clients, so their producer ACLs are not copied.
+	unnamed := func(a access) bool {
+		names := func(b admin.Binding) bool {
+			return !b.Deny && b.Principal == a.user && b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(w.prefix[from]+name)
+		}
+		return slices.Contains(producerAccesses(), a) && !slices.ContainsFunc(expected, names)
+	}
 	writable := false
 	for _, a := range slices.Concat(topicAccesses(name), w.clientAccesses(from, expected, []string{name})) {
 		scope := scopeOf(a.kind)
@@ -381,7 +388,7 @@ func (w *world) checkReleased(from int, name string, released Released, target [
 			writable = writable || writes
 			require.True(w.t, w.authorizes(from, w.seen[from], a) || w.userDecides(to, false, a), "silently granted: %v", a)
 		default:
-			require.True(w.t, !w.authorizes(from, expected, a) || w.userDecides(to, true, a) || narrowed(a), "locked out: %v", a)
+			require.True(w.t, !w.authorizes(from, expected, a) || w.userDecides(to, true, a) || narrowed(a) || unnamed(a), "locked out: %v", a)
 		}
 	}
 	warned := slices.ContainsFunc(released.Warnings, func(c status.Condition) bool {
@@ -503,7 +510,9 @@ func TestGeneratedCutovers(t *testing.T) {
 				w.grant(sideA, w.randomACL(sideA))
 			}
 			for range w.rng.IntN(3) {
-				w.grant(sideB, w.randomACL(sideB))
+				if b := w.randomACL(sideB); !b.Deny || isClientACL(b) { // a DENY on a topic returns with the topic
+					w.grant(sideB, b)
+				}
 			}
 			w.settle()
 			a, b := w.acls(sideA), w.acls(sideB)
@@ -560,6 +569,17 @@ func TestACLsThatWereRevokedOnTheOldSourceReturnOnlyWithTheClients(t *testing.T)
 	require.Len(t, w.acls(sideA), 1, "only the administrator's ACL")
 	require.Len(t, w.cutover(sideB, []string{"log"}, false).Changes, len(granted))
 	require.Subset(t, w.acls(sideA), granted)
+}
+
+func TestDenyThatWasCreatedDuringADisasterReturnsWithTheClients(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 0, "")
+	w.grant(sideA, acl("allow u write topic log"))
+	w.settle()
+	w.grant(sideB, acl("deny u all topic *"))
+	w.cutover(sideA, modelTopics, false)
+	w.goHome()
+	require.False(t, w.authorizes(sideA, w.acls(sideA), access{"User:u", writes, kmsg.ACLResourceTypeTopic, "log"}))
 }
 
 func TestPartialCutoversAddUpToAPrefixedACL(t *testing.T) {

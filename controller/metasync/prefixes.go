@@ -90,6 +90,18 @@ func (c *choice) releasedEarlier(b admin.Binding) bool {
 	return false
 }
 
+// grantsPrefix reports whether the source still gives all access of a prefixed ALLOW of the target, without an exception.
+func (c *choice) grantsPrefix(copied admin.Binding) bool {
+	denies := c.topicDenies()
+	return slices.ContainsFunc(c.known.source, func(b admin.Binding) bool {
+		prefix, isPattern := b.Prefix()
+		if !isPattern || b.Resource != copied.Resource || c.prefixes[prefix] != copied.Name || !b.Includes(copied) {
+			return false
+		}
+		return !slices.ContainsFunc(overlapping(denies, b), func(d admin.Binding) bool { return restricts(d, copied) })
+	})
+}
+
 // topicDenies returns the source's DENY ACLs on topics, sorted.
 func (c *choice) topicDenies() (denies []admin.Binding) {
 	for _, b := range c.known.source {

@@ -3,6 +3,7 @@ package metasync
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
@@ -37,6 +38,7 @@ type Released struct {
 	// subjects are source topics, the names in client ACLs, or ACLs.
 	Warnings []status.Condition
 
+	grants  []OwnerGrant       // only after a dry run
 	ignored []admin.Binding    // see choice
 	limits  []status.Condition // the warnings about prefixed topic ACLs
 	synced  map[string]bool    // see Forecast
@@ -113,6 +115,9 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 	result.add(planned.plan(), req.DryRun)
 	result.Warnings = append(result.Warnings, planned.warnings(req.DryRun)...)
 	result.ignored = planned.chosen.ignored
+	if req.DryRun {
+		result.grants = planned.ownerGrants(slices.Collect(maps.Keys(planned.known.stored)))
+	}
 	return result, errors.Join(configErr, aclErr)
 }
 

@@ -59,6 +59,7 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 	chosen := r.choose()
 	r.in.source = chosen.acls
 	r.in.clients = chosen.clients
+	r.in.grantsPrefix = chosen.grantsPrefix
 
 	prefixed := chosen.prefixedACLs(ctx, req, others)
 	for _, p := range prefixed {
@@ -124,7 +125,7 @@ func (r *releaseRound) applyOnce(ctx context.Context) error {
 		return nil
 	}
 
-	if err := r.applyChanges(ctx); err != nil || len(r.failed) > 0 {
+	if err := r.applyChanges(ctx); err != nil || len(r.unfinished) > 0 {
 		return err
 	}
 	err := table.Update(ctx, topics, func(topic string, _ release, _ bool) (release, bool) {

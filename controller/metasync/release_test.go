@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -186,6 +187,76 @@ func TestCutoverDoesNotRestoreRevokedAccess(t *testing.T) {
 				f.requireTargetACLs(mirror + tc.want)
 			})
 		}
+	}
+}
+
+func TestPromoteNarrowsAPrefixThatTheSourceHasJustRestricted(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.grant(f.deps.Source, "allow app read topic ord+")
+	require.NoError(t, f.sync())
+	f.grant(f.deps.Source, "deny app read topic ord.secret+")
+	f.promote(true)
+	f.requireTargetACLs("allow app read topic orders")
+}
+
+func TestRejectedCreationDoesNotDelayARevocation(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.grant(f.deps.Source, "allow leaked read topic orders")
+	require.NoError(t, f.sync())
+	f.revoke("allow leaked read topic orders")
+	f.grant(f.deps.Source, "deny leaked all topic orders; allow * describe topic orders")
+	f.failCreations(kerr.PolicyViolation.Code)
+	require.NoError(t, f.sync())
+	f.requireTargetACLs("")
+}
+
+// downgrade gives a cluster the metadata version of Kafka 4.3, which does not match subnets.
+func downgrade(t *testing.T, cluster *kfake.Cluster) {
+	t.Helper()
+	request := kmsg.NewPtrUpdateFeaturesRequest()
+	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "metadata.version", MaxVersionLevel: 30, UpgradeType: 3},
+	}
+	response, err := request.RequestWith(t.Context(), kfaketest.NewClient(t, cluster))
+	require.NoError(t, err)
+	require.Zero(t, response.ErrorCode)
+}
+
+func TestSubnetThatAClusterIgnoresGivesNoAccess(t *testing.T) {
+	t.Parallel()
+	const (
+		app      = "allow app read topic orders; "
+		group    = "allow app read group g; deny app read group * 10.0.0.0/8; "
+		intern   = "allow intern write topic orders; "
+		denial   = "deny intern all topic orders 10.0.0.0/8; "
+		inSubnet = "allow shop write topic orders 10.0.0.0/8; "
+	)
+	for name, tc := range map[string]struct {
+		oldSource, oldTarget bool
+		want                 string
+	}{
+		"both match subnets": {want: app + group + intern + denial + inSubnet},
+		"old source":         {oldSource: true, want: app + group + intern + denial},
+		"old target":         {oldTarget: true, want: app + denial},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, Config{ACLs: true}, nil, nil)
+			if tc.oldSource {
+				downgrade(t, f.source)
+			}
+			if tc.oldTarget {
+				downgrade(t, f.target)
+			}
+			f.grant(f.deps.Source, app+group+intern+denial+inSubnet)
+			f.grant(f.deps.Target, denial)
+			require.NoError(t, f.sync())
+			require.Equal(t, tc.oldTarget, status.Has(f.Conditions(), status.SyncFailed))
+			require.Equal(t, tc.oldTarget, len(f.promote(false).Unapplied) > 0)
+			f.requireTargetACLs(tc.want)
+		})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
@@ -13,10 +14,12 @@ import (
 
 // This file stores the source's ACLs as the last round has read them, so that a failover needs no source.
 
-// span is a row of spanTable. New rows have no times. Version 0.1.0 has also kept the rows of deleted ACLs.
+// span is a row of spanTable.
 type span struct {
-	Since time.Time `json:"since,omitzero"`
-	Until time.Time `json:"until,omitzero"` // not zero if the source has deleted the ACL
+	Since time.Time `json:"since,omitzero"` // only version 0.1.0 sets it
+	// Until is not zero if the source has deleted the ACL. Such a row never grants access. It stays for as long as an ACL of
+	// the target's owner gives the same access (revoked.go).
+	Until time.Time `json:"until,omitzero"`
 }
 
 // complete is the key of a row that version 0.1.0 has stored in spanTable. It is no ACL.
@@ -61,8 +64,8 @@ type sourceACLs struct {
 }
 
 func (s *Syncer) readSource(ctx context.Context, topics []string) *sourceACLs {
-	found, err := s.deps.Source.Admin.Bindings(ctx)
-	source := &sourceACLs{all: found.All, err: err}
+	all, err := s.listSource(ctx)
+	source := &sourceACLs{all: all, err: err}
 	if err != nil || s.deps.Forward == nil {
 		return source
 	}
@@ -72,6 +75,20 @@ func (s *Syncer) readSource(ctx context.Context, topics []string) *sourceACLs {
 		source.err = fmt.Errorf("read which ACLs the source had before its topics were promoted: %w", forwardError(err))
 	}
 	return source
+}
+
+// listSource lists the source's ACLs. It omits an ALLOW that the source may ignore, because the target could apply it. A
+// DENY always counts, because another authorizer than Kafka's may match subnets.
+func (s *Syncer) listSource(ctx context.Context) ([]admin.Binding, error) {
+	found, err := s.deps.Source.Admin.Bindings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ignoresSubnets, err := s.deps.Source.Admin.IgnoresSubnets(ctx, found.All)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(found.All, func(b admin.Binding) bool { return ignoresSubnets && b.ForSubnet() && !b.Deny }), nil
 }
 
 // forwardError keeps only the text of an error of Deps.Forward. That store is on the source, and may be lost for ever.
@@ -137,29 +154,29 @@ func (r *aclRound) storeSource(ctx context.Context) error {
 	if r.source == nil {
 		return nil
 	}
-	type edit struct{ add, deny bool }
-	keys := map[edit][]string{}
-	unlisted := maps.Clone(r.known.stored)
-	for _, b := range r.source.all {
-		delete(unlisted, b)
-		if row, found := r.known.stored[b]; !found || !row.Until.IsZero() {
-			addition := edit{add: true, deny: b.Deny}
-			keys[addition] = append(keys[addition], ownedKey(b))
+	rows := r.sourceRows()
+	type edit struct{ adds, deny bool }
+	edits := map[edit][]string{}
+	byKey := map[string]admin.Binding{}
+	for _, b := range slices.AppendSeq(slices.Clone(r.source.all), maps.Keys(r.known.stored)) {
+		old, was := r.known.stored[b]
+		row, is := rows[b]
+		if was != is || old.Until.IsZero() != row.Until.IsZero() {
+			step := edit{adds: is && row.Until.IsZero(), deny: b.Deny}
+			edits[step] = append(edits[step], ownedKey(b))
+			byKey[ownedKey(b)] = b
 		}
-	}
-	for b := range unlisted {
-		removal := edit{deny: b.Deny}
-		keys[removal] = append(keys[removal], ownedKey(b))
 	}
 
 	for _, step := range []edit{
-		{add: false, deny: false},
-		{add: true, deny: true},
-		{add: true, deny: false},
-		{add: false, deny: true},
+		{adds: false, deny: false},
+		{adds: true, deny: true},
+		{adds: true, deny: false},
+		{adds: false, deny: true},
 	} {
-		err := spanTable(r.deps.Store).Update(ctx, keys[step], func(string, span, bool) (span, bool) {
-			return span{}, step.add
+		err := spanTable(r.deps.Store).Update(ctx, edits[step], func(key string, _ span, _ bool) (span, bool) {
+			row, keep := rows[byKey[key]]
+			return row, keep
 		})
 		if err != nil {
 			return fmt.Errorf("store the ACLs of the source: %w", err)
@@ -172,6 +189,30 @@ func (r *aclRound) storeSource(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// sourceRows returns the rows that spanTable should have.
+func (r *aclRound) sourceRows() map[admin.Binding]span {
+	rows := make(map[admin.Binding]span, len(r.source.all))
+	deleted := maps.Clone(r.known.stored)
+	for _, b := range r.source.all {
+		rows[b] = span{}
+		delete(deleted, b)
+	}
+
+	outlived := map[admin.Binding]bool{}
+	if len(deleted) > 0 {
+		grants := r.ownerGrants(slices.Collect(maps.Keys(deleted)))
+		for i := range grants {
+			outlived[grants[i].original] = true
+		}
+	}
+	for b := range deleted {
+		if outlived[b] || r.in.releasing() { // a Release does not see the other topics
+			rows[b] = span{Until: r.clock().UTC()}
+		}
+	}
+	return rows
 }
 
 // storeReleases stores the rows of the given topics, and deletes the rows that are missing.

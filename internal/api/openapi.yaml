@@ -2241,7 +2241,7 @@ components:
       type: string
       description: A consequence of a cutover that an operator can accept. The runbook describes each one.
       enum: [source_reachable, records_lost, records_differ, offsets_differ, settings_differ, group_skips_records,
-        group_repeats_records, clients_locked_out, clients_left_behind, partial_move, not_checked, stranded_records,
+        group_repeats_records, clients_locked_out, access_not_revoked, clients_left_behind, partial_move, not_checked, stranded_records,
         records_deleted, topic_rebuilt, open_transaction]
     AcceptGaps:
       type: object

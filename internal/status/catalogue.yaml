@@ -1355,6 +1355,14 @@
     copies the ACLs of topics, groups and transactional IDs. Of the ACLs on the cluster, it copies only
     `IdempotentWrite`.
   ignorable: true
+- code: revoked_access_remains
+  condition: acl_not_on_target
+  severity: info
+  summary: "{target} still allows access that {source} does not allow any more"
+  remedy: >-
+    Causeway has not created these ACLs on {target}, so it does not delete them. Delete them with `kafka-acls.sh`. If the
+    access is intended, grant it on {source} too, or add the ACLs to `route.readiness.ignore`.
+  ignorable: true
 - code: acl_deleted_repeatedly
   condition: acl_not_on_target
   severity: info
@@ -1542,6 +1550,15 @@
   remedy: >-
     Test that the applications can log in to {target}, and can use their topics and groups there. Then add
     `inventory_incomplete:acls|users|quotas` to `route.readiness.ignore`.
+  ignorable: true
+- code: client_acl_not_copied
+  condition: acl_not_on_target
+  severity: info
+  summary: "{target} lacks ACLs of principals that may be writing to a topic that is open to all"
+  remedy: >-
+    No ACL of a mirrored topic names these principals, so a cutover does not copy their ACLs. If a principal writes to a
+    mirrored topic, grant it `Write` on that topic on {source}, or create the ACL on {target}. Otherwise add the ACL to
+    `route.readiness.ignore`.
   ignorable: true
 - code: access_not_restricted
   condition: acl_not_on_target

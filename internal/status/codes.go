@@ -268,6 +268,8 @@ const (
 	ShareGroupNotSynced   Code = "share_group_not_synced"
 	GroupSkipsRecords     Code = "group_skips_records"
 	AccessDeniedOnTarget  Code = "access_denied_on_target"
+	ClientACLNotCopied    Code = "client_acl_not_copied"
+	RevokedAccessRemains  Code = "revoked_access_remains"
 	ACLNotOnTarget        Code = "acl_not_on_target"
 	ACLDeletedRepeatedly  Code = "acl_deleted_repeatedly"
 	PrefixNotReleased     Code = "prefix_not_released"

@@ -111,7 +111,7 @@
       summary: Consumer groups would read some records again.
       action: Make sure that the applications tolerate duplicates. This is expected while the source is unreachable.
     - name: acl_not_on_target
-      summary: The standby would lock applications out, or would not deny what the source denies.
+      summary: The standby would lock applications out, or would allow what the source denies or has revoked.
       action: >-
         Correct its ACLs, or set `route.sync.acls.enabled`. If
         [another tool keeps deleting them](../guides/standby.md#another-tool-manages-the-acls), declare them in that tool.

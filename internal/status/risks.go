@@ -19,6 +19,7 @@ const (
 	RiskGroupSkipsRecords   Risk = "group_skips_records"
 	RiskGroupRepeatsRecords Risk = "group_repeats_records"
 	RiskClientsLockedOut    Risk = "clients_locked_out"
+	RiskAccessNotRevoked    Risk = "access_not_revoked"
 	RiskClientsLeftBehind   Risk = "clients_left_behind"
 	RiskPartialMove         Risk = "partial_move"
 	RiskNotChecked          Risk = "not_checked"
@@ -48,6 +49,7 @@ func Risks() []RiskInfo {
 		{RiskGroupSkipsRecords, "Consumer groups may skip records.", false},
 		{RiskGroupRepeatsRecords, "Consumer groups read some records again.", false},
 		{RiskClientsLockedOut, "Clients may be unable to connect, read or write.", false},
+		{RiskAccessNotRevoked, "Principals get access back that was revoked on the active cluster.", false},
 		{RiskClientsLeftBehind, "Some clients stay on the old cluster, with what they write. Silent gateways are removed.", false},
 		{RiskPartialMove, "Some topics or consumer groups do not move. Such a group has no offsets on the new cluster.", false},
 		{RiskNotChecked, "The command does not wait for a check, so another risk may go unnoticed.", false},

@@ -59,9 +59,8 @@ func (b Binding) Matches(name string) bool {
 // Includes reports whether the ACL allows or denies at least as much as another one. It does not compare the resources.
 func (b Binding) Includes(other Binding) bool {
 	includesPrincipal := b.Principal == other.Principal || b.Principal == AnyPrincipal
-	includesHost := b.Host == other.Host || b.Host == AnyHost
 	includesOperation := b.Operation == other.Operation || b.Operation == kmsg.ACLOperationAll
-	return b.Deny == other.Deny && includesPrincipal && includesHost && includesOperation
+	return b.Deny == other.Deny && includesPrincipal && includesOperation && b.IncludesHost(other.Host)
 }
 
 // BindingIndex finds the ACLs of a resource without a scan of all literal ACLs.

@@ -1220,9 +1220,6 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	if c.Code == topicNotMirrored {
 		r.intent = addTopic
 	}
-	if strings.Contains(c.Message, "the source lists no ACL at all") { // it was replaced, and became active before an ACL sync
-		r.intent = createACL
-	}
 	if command := remedyCommand.FindStringSubmatch(text); r.intent == "" && command != nil {
 		r.intent = command[1]
 	}

@@ -803,7 +803,6 @@ const (
 	alterConfig = "kafka-configs.sh --alter"
 	createTopic = "create topic"
 	addTopic    = "topics add"
-	createACL   = "create ACL"
 
 	abortOnSource  = "kafka-transactions.sh abort on the source"
 	abortOnStandby = "kafka-transactions.sh abort on the standby"
@@ -843,9 +842,6 @@ func (w *world) follow(r remedy, nested bool) {
 			}
 		case addTopic:
 			w.addTopic(t)
-		case createACL:
-			w.grant(t, t.active, principals[0], "read")
-			w.read(true)
 		case retire:
 			w.giveUp(t)
 		case rebuildCopy:
