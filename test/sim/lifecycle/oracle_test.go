@@ -941,6 +941,11 @@ func (w *world) explainsLimit(code string, source *site) bool {
 	switch code {
 	case "config_differs":
 		return w.keepsOwnConfigs()
+	case "revoked_access_remains": // the mirror deletes only the ACLs that it has created
+		return slices.ContainsFunc(w.topics, func(t *topic) bool {
+			onlyOnStandby := func(access string) bool { return t.on[source.other].access[access] && !t.on[source].access[access] }
+			return t.active == source && slices.ContainsFunc(w.accesses(), onlyOnStandby)
+		})
 	case "group_reads_other_topics": // a retired topic has no standby, so a failover would move only a part of the group's input
 		return slices.ContainsFunc(groups, func(name string) bool {
 			read := slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool {
