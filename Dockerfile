@@ -1,5 +1,5 @@
 # The image contains only the static programs, their licences and CA certificates. It has no base image and no shell.
-#   docker build -t causeway . && docker run --rm -p 8080:8080 causeway
+#   docker build -t causeway . && docker run --rm -p 127.0.0.1:8080:8080 causeway
 # `make image-buildah` replaces the stages programs and certificates with local directories, and pulls no image.
 
 FROM --platform=$BUILDPLATFORM golang:1.27-trixie AS toolchain
@@ -44,8 +44,9 @@ WORKDIR /var/lib/causeway
 USER 65532:65532
 EXPOSE 8080
 # This checks liveness, not readiness: a mirror that is waiting for Kafka must not be restarted.
-# The process responds to log-level itself, also during an outage of Kafka.
+# The process responds to ping without a token, also during an outage of Kafka.
 # Set CAUSEWAY_API if the API uses another port or TLS.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["/usr/local/bin/causeway", "log-level", "get"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["/usr/local/bin/causeway", "ping"]
 ENTRYPOINT ["/usr/local/bin/causeway"]
-CMD ["demo", "--listen", ":8080"]
+# The demo has only generated records in memory. A mirror on this address does not start without a token.
+CMD ["demo", "--listen", ":8080", "--auth-disabled"]

@@ -1,6 +1,8 @@
 # A local trial: two Kafka clusters, a producer, a consumer, two processes of `causeway run`, Prometheus and Grafana.
 #   docker compose up --build --detach   then open http://localhost:8080 (web UI) and http://localhost:3000 (Grafana)
-# The API token is public, so all ports are published on 127.0.0.1 only. See docs/guides/deploy.md#try-it-with-compose.
+#   docker compose run --rm token        prints the API token, which the first start generates
+# Prometheus and Grafana have no login, so all ports are published on 127.0.0.1 only.
+# See docs/guides/deploy.md#try-it-with-compose.
 name: causeway
 
 x-kafka: &kafka
@@ -19,18 +21,34 @@ x-client: &client
 x-causeway: &causeway
   build: .
   command: [run, --config, /etc/causeway/causeway.yaml]
-  environment: {CAUSEWAY_TOKEN_FILE: /etc/causeway/token} # for `docker compose exec mirror-1 causeway ...`
-  depends_on: {target: {condition: service_healthy}} # a failover must also work without the source
+  environment: {CAUSEWAY_TOKEN_FILE: /secrets/token} # for `docker compose exec mirror-1 causeway ...`
+  depends_on: # a failover must also work without the source
+    target: {condition: service_healthy}
+    token: {condition: service_completed_successfully}
   restart: on-failure
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   volumes:
     - ./deploy/compose/causeway.yaml:/etc/causeway/causeway.yaml:ro
-    - ./deploy/compose/token:/etc/causeway/token:ro
+    - secrets:/secrets:ro
   stop_grace_period: 45s # worker.shutdown_timeout plus a margin
 
+volumes:
+  secrets: {}
+
 services:
+  token:
+    image: *kafka-image # only for its shell
+    user: "0" # a new volume belongs to root
+    network_mode: none
+    logging: {driver: none}
+    volumes: ["secrets:/secrets"]
+    command:
+      - sh
+      - -c
+      - test -s /secrets/token || head -c 33 /dev/urandom | base64 > /secrets/token; cat /secrets/token
+
   source:
     <<: *kafka
     hostname: source

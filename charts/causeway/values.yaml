@@ -125,7 +125,9 @@ auth:
   #   kubectl create secret generic causeway-token --from-literal=token=$(openssl rand -hex 32)
   secret: ""
   key: token
-  protectReads: false # true also requires a token for reads and metrics
+  # By default, every request needs a token, except the probes and /metrics. true also protects /metrics. false lets
+  # every pod of the Kubernetes cluster read the names of topics and groups, and the ACLs.
+  protectReads: null
   # Named tokens for people, tools and gateways (docs/guides/security.md#protect-the-api). The role is viewer, operator or gateway.
   tokens: []
   #  - {name: on-call, role: operator, secret: causeway-on-call, key: token}
@@ -162,7 +164,7 @@ serviceMonitor:
   interval: 15s
   labels: {}
   tlsConfig: {} # required if tls.secret is set
-  token: "" # with auth.protectReads: the name in auth.tokens that Prometheus uses; defaults to the token of auth.secret
+  token: "" # if auth.protectReads is true: the name in auth.tokens that Prometheus uses; defaults to the token of auth.secret
 
 # The alerts and the dashboard select this release by the labels namespace and helm_release, which the ServiceMonitor adds.
 prometheusRule:

@@ -6,5 +6,4 @@ route:
   sync: {groups: {include: [billing]}}
 server:
   listen: ":8080"
-  auth: {token_file: /etc/causeway/token}
-  allowed_hosts: [mirror-1, mirror-2] # and localhost; the token is public, so this list must prevent DNS rebinding
+  auth: {token_file: /secrets/token}

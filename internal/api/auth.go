@@ -40,13 +40,6 @@ type Caller struct {
 	Role Role   `json:"role"`
 }
 
-// OpenWrites is the warning that other hosts can send write requests to the API without a token. It appears in the log
-// and in `causeway check`. OpenWritesFix lists the ways to fix the problem.
-const (
-	OpenWrites    = "the API accepts writes without a token on a non-loopback address"
-	OpenWritesFix = "set server.auth.token_file or server.read_only in the --config file, or listen on 127.0.0.1"
-)
-
 // access says which callers may use an operation if the server has tokens. It is x-access in openapi.yaml.
 type access int
 
@@ -61,8 +54,11 @@ const (
 	accessGateway
 	// accessViewer needs the viewer role or the operator role.
 	accessViewer
-	// accessRead is accessViewer with server.auth.protect_reads. Otherwise it needs no token.
+	// accessRead is accessViewer beyond loopback, and needs no token on loopback. An explicit server.auth.protect_reads
+	// overrides both. The response must not contain records or secrets.
 	accessRead
+	// accessMetrics is accessViewer if server.auth.protect_reads is true. Otherwise it needs no token.
+	accessMetrics
 	// accessPublic needs no token.
 	accessPublic
 )
@@ -70,7 +66,7 @@ const (
 // guard authenticates and authorizes all requests. No handler checks a token or a role.
 type guard struct {
 	cfg     Config
-	tokens  []Token // if empty, every caller is an operator
+	tokens  []Token // if empty, every caller is an operator; but see isStranger
 	origins *http.CrossOriginProtection
 	log     hclog.Logger
 	logged  pacer
@@ -127,8 +123,8 @@ func (g *guard) identify(r *http.Request) (Caller, error) {
 	return anonymous, fmt.Errorf("the tokens %s and %s have the same value; replace one", matches[0].Name, matches[1].Name)
 }
 
-// lowestRole returns the lowest role that has the given access.
-func (g *guard) lowestRole(needed access) Role {
+// lowestRole returns the lowest role that has the given access on the listener of a request.
+func (g *guard) lowestRole(ex *exchange, needed access) Role {
 	switch {
 	case needed == accessPublic:
 		return noRole
@@ -138,8 +134,10 @@ func (g *guard) lowestRole(needed access) Role {
 		return Gateway
 	case needed == accessViewer, g.cfg.ProtectReads:
 		return Viewer
+	case needed == accessMetrics, g.cfg.OpenReads, !ex.exposed:
+		return noRole
 	}
-	return noRole
+	return Viewer
 }
 
 // allows reports whether the identified caller may proceed. If it returns false, it has written the error
@@ -148,7 +146,7 @@ func (g *guard) allows(ex *exchange) bool {
 	r := ex.request
 	caller := ex.caller
 
-	required := g.lowestRole(ex.op.access)
+	required := g.lowestRole(ex, ex.op.access)
 	write := isWrite(r.Method)
 	if caller.Role.includes(Viewer) && isDryRun(r, ex.op) { // the body is never read for other callers
 		required = Viewer
@@ -158,6 +156,8 @@ func (g *guard) allows(ex *exchange) bool {
 	switch {
 	case g.origins.Check(r) != nil: // prevents cross-site request forgery
 		writeError(ex.response, http.StatusForbidden, "cross_origin", "cross-origin write requests are not allowed")
+	case g.isStranger(ex) && !isOpenToStrangers(ex):
+		rejectStranger(ex.response)
 	case write && g.cfg.ReadOnly && !ex.op.ignoresReadOnly:
 		writeError(ex.response, http.StatusForbidden, "read_only", "the API is read-only because server.read_only is set")
 	case caller.Role.includes(required):
@@ -191,7 +191,7 @@ func isDryRun(r *http.Request, op *operation) bool {
 
 // mayRead reports whether the response to a health probe may include details, such as topic names and broker addresses.
 func (g *guard) mayRead(ex *exchange) bool {
-	return !ex.foreignHost && ex.caller.Role.includes(g.lowestRole(accessRead))
+	return !ex.foreignHost && !g.isStranger(ex) && ex.caller.Role.includes(g.lowestRole(ex, accessRead))
 }
 
 func rejectUnauthenticated(w http.ResponseWriter, r *http.Request) {

@@ -23,10 +23,15 @@ type Config struct {
 	ReadOnly          bool   // reject all writes
 	Pprof             bool   // serve profiles to requests that have the operator role
 	PartitionMetrics  bool   // export all gauges of the lag and the recovery point for each partition
-	ProtectReads      bool   // require a token for reads too
+
+	// By default, reads need a token unless the listener is on loopback, and /metrics needs none.
+	ProtectReads bool // reads and /metrics need a token on any listener
+	OpenReads    bool // reads need no token on any listener
+	// AuthDisabled lets other hosts use the native API of a server without tokens.
+	AuthDisabled bool
 
 	// TokenFile holds the operator token that the processes send to each other. It may be the file of one of Tokens, and
-	// is required with them. If it is empty, no request needs a token.
+	// is required with them. If it is empty, the server has no tokens.
 	TokenFile string
 	Tokens    []Token
 

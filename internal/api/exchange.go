@@ -18,6 +18,9 @@ type exchange struct {
 	request  *http.Request
 	response *countingWriter
 
+	exposed      bool // the listener is not on a loopback address
+	knowsSession bool // the request has named the session of its recipient; see SessionHeader
+
 	op          *operation
 	foreignHost bool         // the request is a health probe whose Host header is not allowed
 	route       *RouteServer // nil for scopeProcess, and while no running route is selected

@@ -123,7 +123,7 @@ func (f *forwarder) forward(ctx context.Context, ex *exchange) error {
 	ex.extendDeadline(timeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := f.protectToken(ctx, ex.request, leader); err != nil {
+	if err := f.protectToken(ctx, ex, leader); err != nil {
 		return err
 	}
 
@@ -160,11 +160,12 @@ func (f *forwarder) rewrite(proxied *httputil.ProxyRequest, leader *url.URL, op 
 
 // protectToken runs before a request is forwarded to the leader, which authenticates the request again. If the request
 // carries a token, the leader must prove that it knows the deployment's own token. With the caller's token as the
-// proof, a viewer could pose as the leader. If verification fails, a read is forwarded without the token, and a write
-// gets ErrUnverified.
+// proof, a viewer could pose as the leader. If verification fails, a request that needs no token is forwarded without
+// it, and any other request gets ErrUnverified.
 //
 // The guard has already removed any Authorization header that does not hold one of this server's tokens.
-func (f *forwarder) protectToken(ctx context.Context, r *http.Request, leader *url.URL) error {
+func (f *forwarder) protectToken(ctx context.Context, ex *exchange, leader *url.URL) error {
+	r := ex.request
 	if _, ok := bearerToken(r); !ok {
 		return nil
 	}
@@ -178,7 +179,7 @@ func (f *forwarder) protectToken(ctx context.Context, r *http.Request, leader *u
 	if f.logged.allows(rejectionLogInterval) {
 		f.log.Warn("token not forwarded to the leader", "error", err)
 	}
-	if isWrite(r.Method) {
+	if ex.server.guard.lowestRole(ex, ex.op.access) != noRole {
 		return err
 	}
 	r.Header.Del("Authorization")

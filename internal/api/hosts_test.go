@@ -17,6 +17,7 @@ func TestHostIsCheckedWithoutAToken(t *testing.T) {
 	require.NoError(t, err)
 	s := standbyOf(t, "", func(c *Config, _ *fakeMirror) {
 		c.AllowedHosts, c.ListenHost = []string{"Mirror.example.com", "*.svc"}, "listen-name"
+		c.AuthDisabled = true
 	})
 	s.peers.address = "http://advertised:8080"
 	h := s.protect(&net.TCPAddr{})
@@ -41,7 +42,7 @@ func TestHostIsCheckedWithATokenOnlyIfHostsAreListed(t *testing.T) {
 	t.Parallel()
 	for want, hosts := range map[int][]string{http.StatusOK: nil, http.StatusForbidden: {"mirror"}} {
 		s := serverOf(t, "controller", nil, func(c *Config, _ *fakeMirror) { c.TokenFile, c.AllowedHosts = tokenFile(t, "s3cret"), hosts })
-		require.Equal(t, want, send(t, s.protect(&net.TCPAddr{}), http.MethodGet, "http://other/api/v1/status").Code)
+		require.Equal(t, want, send(t, s.protect(&net.TCPAddr{}), http.MethodGet, "http://other/api/v1/openapi.yaml").Code)
 	}
 }
 

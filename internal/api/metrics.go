@@ -28,7 +28,7 @@ func metricOperations() []operation {
 		{
 			pattern: "GET /metrics",
 			scope:   scopeProcess,
-			access:  accessRead,
+			access:  accessMetrics,
 			hosts:   hostsOfScrape,
 			pool:    poolMonitoring,
 			handler: respondsItself(noInput, newExporter, exporter.scrape),

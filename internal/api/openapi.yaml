@@ -34,9 +34,13 @@ info:
     A request from one process to another names its recipient in the header `Causeway-Session`. Any other process returns 421 `misdirected`, and
     changes nothing. Clients omit that header.
 
-    If the server has tokens, `x-access` says what an operation needs. `public` needs no token. `read` needs the viewer role only with
-    `server.auth.protect_reads`. `viewer`, `gateway` and `operator` need that role or the operator role. A request without the necessary token returns 401,
+    If the server has tokens, `x-access` says what an operation needs. `public` needs no token. `read` needs the viewer role, unless the server
+    listens on a loopback address; an explicit `server.auth.protect_reads` overrides that. `metrics` needs the viewer role only if that key is
+    true. `viewer`, `gateway` and `operator` need that role or the operator role. A request without the necessary token returns 401,
     and one whose token lacks the role returns 403 `forbidden`. A dry run needs only the viewer role.
+
+    A process with uReplicator's options and without a token serves other hosts only the operations with `public` and `metrics`. The others return
+    401 `token_not_configured`.
 
     A request whose `Host` header is not allowed (`server.allowed_hosts`) returns 403 `host_not_allowed`. A controller that cannot verify
     the leader's address rejects writes with 503 `leader_unverified`.
@@ -108,7 +112,7 @@ paths:
       summary: Get Prometheus metrics.
       tags: [process]
       x-roles: [worker, controller]
-      x-access: read
+      x-access: metrics
       responses:
         '200': {description: Metrics in the Prometheus text format., content: {text/plain: {schema: {type: string}}}}
   /api/v1/whoami:
@@ -750,7 +754,7 @@ paths:
       responses:
         '200':
           description: The conditions, partitions and excluded topics of the worker.
-          headers: {Causeway-Session: {description: 'The session of the worker, or none.', schema: {type: string}}}
+          headers: {Causeway-Session: {description: 'The session of the worker if the request has named it, or else none.', schema: {type: string}}}
           content: {application/json: {schema: {type: object, required: [conditions, partitions, excluded, revision, incremental], additionalProperties: {}}}}
         '422': {$ref: '#/components/responses/Invalid'}
   /api/v1/worker/confirm-target:
@@ -1268,7 +1272,7 @@ paths:
 
 components:
   securitySchemes:
-    token: {type: http, scheme: bearer, description: 'A token of server.auth.tokens or server.auth.token_file. If neither key is set, no token is required.'}
+    token: {type: http, scheme: bearer, description: 'A token of server.auth.tokens or server.auth.token_file. Reads need it too; see x-access. A server without tokens needs a loopback address or server.auth.disabled.'}
 
   parameters:
     topic: {name: topic, in: path, required: true, description: The source topic., example: orders, schema: {type: string}}

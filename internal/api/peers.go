@@ -11,8 +11,8 @@ import (
 )
 
 // SessionHeader holds a session: that of the worker in the requests for a LocalWorker, and otherwise that of the
-// process. In a request, it names the intended recipient, and any other recipient rejects the request. In a response,
-// it names the sender. An address proves nothing, because a restarted process, another deployment or another service
+// process. In a request, it names the intended recipient, and any other recipient rejects the request. The response
+// repeats it if it is correct. An address proves nothing, because a restarted process, another deployment or another service
 // may respond there.
 const SessionHeader = "Causeway-Session"
 
@@ -67,15 +67,21 @@ func (p *peers) proofFor(r *http.Request) string {
 // process that was killed and whose session has not expired yet, and a loopback address of another host.
 var ErrMisdirected = errors.New("another process responds at the published address")
 
-// isRecipient adds the session to the response. If the request is meant for another session, it responds with an error and
-// returns false.
-func isRecipient(w http.ResponseWriter, r *http.Request, session string) bool {
-	w.Header().Set(SessionHeader, cmp.Or(session, "none"))
-	if intended := r.Header.Get(SessionHeader); intended != "" && intended != session {
-		writeError(w, http.StatusMisdirectedRequest, "misdirected", "the request is meant for another process")
-		return false
+// isRecipient reports whether a request is meant for the given session, or names none. Otherwise it responds with an
+// error. The response never reveals a session to a caller that does not know it; see isOpenToStrangers.
+func isRecipient(ex *exchange, session string) bool {
+	intended := ex.request.Header.Get(SessionHeader)
+	ex.knowsSession = intended != "" && constantTimeEqual(intended, session)
+	if ex.knowsSession {
+		ex.response.Header().Set(SessionHeader, session)
+		return true
 	}
-	return true
+
+	ex.response.Header().Set(SessionHeader, "none")
+	if intended != "" {
+		writeError(ex.response, http.StatusMisdirectedRequest, "misdirected", "the request is meant for another process")
+	}
+	return intended == ""
 }
 
 // addressed is a transport to the process with the given session.

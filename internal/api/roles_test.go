@@ -63,12 +63,14 @@ func TestEveryOperationNeedsItsDocumentedRoleAndNamesItsActor(t *testing.T) {
 		rejections := map[any]map[string]int{
 			"public":   {},
 			"read":     {},
+			"metrics":  {},
 			"viewer":   {"": 401, "wrong": 401, "gateway": 403},
 			"gateway":  {"": 401, "wrong": 401, "viewer": 403},
 			"operator": {"": 401, "wrong": 401, "viewer": 403, "gateway": 403},
 		}
 		if protected {
 			rejections["read"] = rejections["viewer"]
+			rejections["metrics"] = rejections["viewer"]
 		}
 		for _, o := range operations {
 			require.Contains(t, rejections, o.node["x-access"], "%s %s", o.method, o.path)

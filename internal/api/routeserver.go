@@ -131,7 +131,7 @@ func (s *RouteServer) Sample(ctx context.Context) {
 // of the worker, and has then written the error response.
 func (s *RouteServer) receives(ex *exchange) bool {
 	if ex.op.scope == scopeWorker {
-		return s.deps.Worker == nil || isRecipient(ex.response, ex.request, s.deps.Worker.Session())
+		return s.deps.Worker == nil || isRecipient(ex, s.deps.Worker.Session())
 	}
 	if s.deps.Ready != nil {
 		select {

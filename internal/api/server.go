@@ -115,6 +115,7 @@ func (s *Server) ForRoute(deps RouteDeps) *RouteServer {
 // Run serves HTTP on listener until ctx is canceled. Long polls then return immediately, and other in-flight requests get
 // DrainTimeout to finish. Run closes listener. It returns an error if the listener fails.
 func (s *Server) Run(ctx context.Context, listener net.Listener) error {
+	s.warnIfOpen(listener.Addr())
 	srv := &http.Server{
 		Handler:           s.protect(listener.Addr()),
 		ReadHeaderTimeout: s.cfg.HeaderTimeout,
@@ -174,25 +175,20 @@ func (s *Server) accept(srv *http.Server, l net.Listener) error {
 	return srv.ServeTLS(l, "", "")
 }
 
-// protect returns the HTTP handler for a listener at addr. It logs a warning if anyone on the network can send write
-// requests without a token.
+// protect returns the HTTP handler for a listener at addr.
 func (s *Server) protect(addr net.Addr) http.Handler {
-	if s.cfg.TokenFile == "" && !s.cfg.ReadOnly && !isLoopback(addr) {
-		s.deps.Log.Warn(OpenWrites, "listen", addr.String(), "fix", OpenWritesFix)
-	}
-	if s.cfg.TokenFile != "" && len(s.cfg.AllowedHosts) == 0 {
-		return s
-	}
-
+	checksHost := s.cfg.TokenFile == "" || len(s.cfg.AllowedHosts) > 0
 	allowed := append(slices.Clone(s.cfg.AllowedHosts), s.cfg.ListenHost)
 	if own, ok := parseOrigin(s.peers.address); ok {
 		allowed = append(allowed, own.Hostname())
 	}
 	hosts := &hostGuard{filter: NewHostFilter(addr, allowed), cert: s.cert, log: s.deps.Log}
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ex := s.newExchange(w, r)
+		ex.exposed = !isLoopback(addr)
 		defer s.admission.finish(ex)
-		if !isPing(r) && !hosts.allows(ex) {
+		if checksHost && !isPing(r) && !hosts.allows(ex) {
 			s.metrics.count(labelGuard, ex.response.status())
 			return
 		}
@@ -200,7 +196,8 @@ func (s *Server) protect(addr net.Addr) http.Handler {
 	})
 }
 
-// ServeHTTP implements http.Handler. It does not check the Host header; Run adds that check.
+// ServeHTTP implements http.Handler. It serves a request as on loopback, and does not check the Host header. Use Run
+// for a real listener.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ex := s.newExchange(w, r)
 	defer s.admission.finish(ex)
@@ -230,7 +227,7 @@ func (s *Server) handle(ex *exchange) {
 		return
 	}
 	namesProcess := ex.op.scope != scopeWorker && ex.request.Header.Get(SessionHeader) != ""
-	if namesProcess && !isRecipient(ex.response, ex.request, s.peers.session) {
+	if namesProcess && !isRecipient(ex, s.peers.session) {
 		return
 	}
 	if err := s.admission.admit(ex); err != nil {

@@ -230,7 +230,7 @@ func (l pipeListener) Close() error {
 	return nil
 }
 
-func (pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+func (pipeListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv6loopback} }
 
 func TestIdleConnectionsAreClosed(t *testing.T) {
 	t.Parallel()

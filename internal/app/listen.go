@@ -29,6 +29,9 @@ func (p *Process) listen(ctx context.Context) error {
 		return nil
 	}
 	err := p.listenAt(ctx, f.Server.Listen)
+	if err == nil && !f.Compat.TokenOptional {
+		return f.Server.ValidateExposure(ctx) // no request is served before the process runs
+	}
 	if err == nil || !p.program.AnyPort || p.deploymentID() == "" {
 		return err
 	}
@@ -126,7 +129,11 @@ func apiConfig(server config.Server) api.Config {
 		cfg.Tokens = append(cfg.Tokens, api.Token{Name: t.Name, Role: api.Role(t.Role), File: t.TokenFile})
 	}
 	cfg.ReadOnly = server.ReadOnly
-	cfg.ProtectReads = server.Auth.ProtectReads
+	if protect := server.Auth.ProtectReads; protect != nil {
+		cfg.ProtectReads = *protect
+		cfg.OpenReads = !*protect
+	}
+	cfg.AuthDisabled = server.Auth.Disabled
 	cfg.AllowedHosts = server.AllowedHosts
 	cfg.Pprof = server.Pprof
 	cfg.PartitionMetrics = server.PartitionMetrics

@@ -96,7 +96,7 @@ func (f *apiFlags) open() (*client.Client, error) {
 			address, err = localAPI(&file)
 		}
 		if !isSet("token-file") {
-			f.tokenFile = cmp.Or(file.Server.Auth.TokenFile, f.tokenFile)
+			f.tokenFile = cmp.Or(file.Server.Auth.TokenFile, f.tokenFile, readableOperatorToken(&file.Server.Auth))
 		}
 		if !isSet("api-ca") {
 			f.caFile = file.Server.TLS.CAFile
@@ -121,6 +121,16 @@ func (f *apiFlags) open() (*client.Client, error) {
 	c := client.New(cfg, file.Log.Logger("causeway", f.cmd.ErrOrStderr()))
 	c.Route = f.route
 	return c, nil
+}
+
+// readableOperatorToken returns the default of server.auth.token_file, or "" if the user cannot read that file. A request
+// may succeed without a token.
+func readableOperatorToken(auth *config.ServerAuth) string {
+	path := auth.OwnTokenFile()
+	if _, err := config.ReadToken("server.auth.tokens", path); err != nil {
+		return ""
+	}
+	return path
 }
 
 // checkRoute rejects a value of --route that includes a direction.

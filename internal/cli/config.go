@@ -26,8 +26,12 @@ func newConfigValidate(stdout io.Writer) *cobra.Command {
 		Use:   "validate",
 		Short: "Validate the configuration file and flags without connecting to any cluster",
 		Args:  argsFromUsage,
-		RunE: action(func(context.Context) error {
-			if _, err := f.loadAny(); err != nil {
+		RunE: action(func(ctx context.Context) error {
+			file, err := f.loadAny()
+			if err != nil {
+				return err
+			}
+			if err = file.Server.ValidateExposure(ctx); err != nil {
 				return err
 			}
 			return out.message(stdout, "valid")

@@ -16,6 +16,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 	var (
 		cfg    demo.Config
 		listen string
+		noAuth bool
 		flags  settingFlags // only the log flags are registered
 	)
 	cmd := &cobra.Command{
@@ -24,8 +25,13 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 		Args:  argsFromUsage,
 		RunE: action(func(ctx context.Context) error {
 			file := demoSettings(cfg, listen, &flags)
+			file.Server.Auth.Disabled = noAuth
 			cfg.KeepRunning = cfg.Duration == 0 && isTerminal(stdout)
 			if err := errors.Join(validateRun(&file), cfg.Prepare()); err != nil {
+				return program.WithLogFormat(file.Log.Format, err)
+			}
+			if file.Server.ValidateExposure(ctx) != nil { // its advice is for a configuration file, which the demo lacks
+				err := config.InvalidValue("--listen", listen, config.MissingToken+"; listen on 127.0.0.1, or pass --auth-disabled")
 				return program.WithLogFormat(file.Log.Format, err)
 			}
 
@@ -48,6 +54,8 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 
 	set := cmd.Flags()
 	set.StringVar(&listen, "listen", "127.0.0.1:8080", "`HOST:PORT` to serve the API, metrics and web UI on")
+	set.BoolVar(&noAuth, "auth-disabled", false,
+		"allow a --listen address that other hosts can reach; everybody there can then control the demo")
 	set.IntVar(&cfg.Rate, "rate", 150, "records that the applications write per second, in total")
 	set.DurationVar(&cfg.Duration, "for", 0,
 		"stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")

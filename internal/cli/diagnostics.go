@@ -296,6 +296,22 @@ func newLogLevel() *cobra.Command {
 	return group("log-level", "Show or change the log level of a running process", get, set)
 }
 
+// newPing returns the health check of the container image, which has no other HTTP client.
+func newPing() *cobra.Command {
+	type liveness struct {
+		Status string `json:"status"`
+	}
+	return query[liveness]{
+		use:   "ping",
+		short: "Check that the process at --api responds; this needs no token",
+		get: func(ctx context.Context, c *client.Client, _ []string) (alive liveness, err error) {
+			err = c.Get(ctx, "/healthz", nil, &alive)
+			return alive, err
+		},
+		table: func(t *table, alive liveness) { t.row(alive.Status) },
+	}.command()
+}
+
 type versionView struct {
 	Version   string `json:"version"`
 	Revision  string `json:"revision"`

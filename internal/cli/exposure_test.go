@@ -3,9 +3,9 @@ package cli
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,15 +16,12 @@ import (
 	"github.com/causeway-mirror/causeway/test/kit/testkit"
 )
 
-// startUnreachable starts a mirror that cannot reach its clusters.
-func startUnreachable(t *testing.T, listen string) *running {
-	t.Helper()
-	return start(t, words("run --source 127.0.0.1:1 --target 127.0.0.1:2 --topics orders --state "+t.TempDir()+" --listen "+listen)...)
-}
+// unreachableRoute has the flags of a mirror that cannot reach its clusters. The state directory follows.
+const unreachableRoute = " --source 127.0.0.1:1 --target 127.0.0.1:2 --topics orders --state "
 
 func TestDNSRebindingDoesNotReachTheDefaultAPI(t *testing.T) {
 	t.Parallel()
-	p := startUnreachable(t, "127.0.0.1:0")
+	p := start(t, words("run"+unreachableRoute+t.TempDir()+" --listen 127.0.0.1:0")...)
 	api := harness.NewAPI(t, p.api(t))
 	statusFor := func(host, method, path string) int {
 		api.Header.Set("Host", host)
@@ -35,14 +32,45 @@ func TestDNSRebindingDoesNotReachTheDefaultAPI(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, statusFor("evil.example:8080", "GET", "/api/v1/status"))
 	require.Equal(t, http.StatusForbidden, statusFor("evil.example:8080", "GET", "/metrics"))
 	require.Equal(t, http.StatusOK, statusFor("localhost:8080", "GET", "/api/v1/status"))
-	require.NotContains(t, p.end(t), "server.auth.token_file", "loopback needs no warning")
+	require.NotContains(t, p.end(t), "without a token", "loopback needs no warning")
 }
 
-func TestWritableAPIWithoutATokenLogsAWarning(t *testing.T) {
+func TestExposedAPIWithoutATokenIsRefused(t *testing.T) {
 	t.Parallel()
-	p := startUnreachable(t, ":0")
-	warning := regexp.MustCompile(`WARN.*server\.auth\.token_file`)
-	testkit.AwaitTrue(t, func() bool { return warning.MatchString(p.errs.String()) })
+	for _, listen := range []string{":0", "0.0.0.0:0"} {
+		flags := unreachableRoute + t.TempDir() + " --listen " + listen
+		for line, fix := range map[string]string{
+			"run" + flags:             "server.auth.token_file",
+			"config validate" + flags: "server.auth.token_file",
+			"demo --listen " + listen: "--auth-disabled",
+		} {
+			code, _, stderr := command(t.Context(), words(line)...)
+			require.Equal(t, exitFailure, code, line)
+			require.Contains(t, stderr, fix, line)
+		}
+		exits(t, exitOK, "config show"+flags)
+	}
+}
+
+func TestAuthSectionDecidesWhoReadsAnExposedAPI(t *testing.T) {
+	t.Parallel()
+	token := writeFile(t, "s3cret")
+	for auth, want := range map[string]int{
+		"token_file: " + token: exitFailure,
+		"tokens: [{name: on-call, role: operator, token_file: " + token + "}]": exitFailure,
+		"protect_reads: false, token_file: " + token:                           exitOK,
+		"disabled: true": exitOK,
+	} {
+		file := writeFile(t, "server: {listen: ':0', auth: {"+auth+"}}")
+		p := start(t, words("run"+unreachableRoute+t.TempDir()+" --config "+file)...)
+		address, err := url.Parse(p.awaitOutput(t, `http://\S+:\d+`))
+		require.NoError(t, err)
+		api := " --api 127.0.0.1:" + address.Port()
+
+		exits(t, want, "log-level get"+api)
+		exits(t, exitOK, "log-level get --config "+file+api)
+		exits(t, exitOK, "ping"+api)
+	}
 }
 
 func TestCLISendsNoTokenToAnUnverifiedRedirectTarget(t *testing.T) {

@@ -280,6 +280,8 @@ causeway dead-letters list:
   examples: causeway dead-letters list orders
 causeway dead-letters retry:
   examples: causeway dead-letters retry orders
+causeway ping:
+  examples: causeway ping
 causeway log-level get:
   examples: causeway log-level get
 causeway log-level set:

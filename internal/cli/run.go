@@ -137,7 +137,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newCutover(cutover.Failback, stdout, stderr),
 		newCutovers(stdout, stderr), newGaps(stderr), newGateway(stdout, stderr), newGateways())
 	section("Maintain and repair", newWorkers(), newDeadLetters(), newOffsets(), newBackup(), newRestore(),
-		newState(stdout, stderr), newZooKeeper(stdout), newLogLevel(), newSupportBundle(), newVersion(stdout))
+		newState(stdout, stderr), newZooKeeper(stdout), newPing(), newLogLevel(), newSupportBundle(), newVersion(stdout))
 	printHelp := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		addHelp(cmd)

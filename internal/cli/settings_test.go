@@ -118,7 +118,8 @@ func TestClusterConfigIsShownWithClusterDefaults(t *testing.T) {
 		require.Equal(t, 0, code, stderr)
 		require.Contains(t, stdout, "store: zookeeper")
 		require.NotContains(t, stdout, "127.0.0.1:8080")
-		exits(t, exitOK, "config validate --config", file)
+		exits(t, exitFailure, "config validate --config", file) // all interfaces, and no token
+		exits(t, exitOK, "config validate --listen 127.0.0.1:8080 --config", file)
 	}
 }
 

@@ -11,6 +11,9 @@ import (
 type Compat struct {
 	Hostname string // advertised to other processes; if empty, it is derived from server.listen
 	NoServer bool   // the process serves no HTTP
+	// TokenOptional lets the process listen on all interfaces without a token, as uReplicator does. Other hosts then get
+	// only uReplicator's REST API, the probes and the metrics.
+	TokenOptional bool
 	// NoCatalog means that the process has exactly one route, and neither reads nor writes the deployment's list of routes.
 	NoCatalog bool
 	// FixedRate rejects PUT /ratelimiter. As in uReplicator, a rate limit can be changed at run time, but not added.

@@ -156,7 +156,7 @@ func (r *reference) row(key Key, description string) {
 	if k := v.Kind(); k == reflect.Struct || k == reflect.Map || (k == reflect.Slice || k == reflect.String) && v.Len() == 0 {
 		preset = ""
 	}
-	if key.Name == "offsets.store" { // the default depends on the backend, as the description says
+	if key.Name == "offsets.store" || key.Name == "server.auth.protect_reads" { // the default depends on other keys, as the description says
 		preset = ""
 	}
 	cells := []string{"`" + key.Name + "`", typeWord(v.Type())}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"maps"
@@ -20,7 +21,8 @@ import (
 
 // Server configures the HTTP server for the API, metrics and web UI.
 type Server struct {
-	// The HOST:PORT to listen on; `causeway run` defaults to 127.0.0.1:8080.
+	// The HOST:PORT to listen on; `causeway run` defaults to 127.0.0.1:8080. Any address but a loopback address requires
+	// a token or auth.disabled.
 	Listen string `yaml:"listen" default:":8080" flag:"listen HOST:PORT" help:"HOST:PORT to serve the API, metrics and web UI on"`
 	// The host name or IP address at which the other processes reach this one; defaults to the host of listen, or to the
 	// host name.
@@ -66,8 +68,11 @@ type ServerAuth struct {
 	TokenFile string `yaml:"token_file"`
 	// [Named tokens](../guides/security.md#protect-the-api), each with a name, a role and a token_file.
 	Tokens []NamedToken `yaml:"tokens"`
-	// Also require a token for reads and /metrics, but not for health probes.
-	ProtectReads bool `yaml:"protect_reads"`
+	// Whether reads need a token. If it is not set, they need one unless listen is a loopback address. Only true also
+	// protects /metrics. Health probes never need a token.
+	ProtectReads *bool `yaml:"protect_reads"`
+	// Start without a token on any address. Everybody who can reach the API can then export records and start a cutover.
+	Disabled bool `yaml:"disabled"`
 }
 
 // NamedToken is a bearer token of the API.
@@ -129,11 +134,37 @@ func (s *Server) Validate() error {
 	if s.Pprof && s.Auth.OwnTokenFile() == "" {
 		errs = append(errs, InvalidValue("server.pprof", "true", "requires server.auth.token_file or server.auth.tokens"))
 	}
-	if s.Auth.ProtectReads && s.Auth.OwnTokenFile() == "" {
+	if s.Auth.Disabled && s.Auth.OwnTokenFile() != "" {
+		errs = append(errs, InvalidValue("server.auth.disabled", "true", "cannot be combined with a token; remove one of them"))
+	}
+	if s.Auth.ProtectReads != nil && *s.Auth.ProtectReads && s.Auth.OwnTokenFile() == "" {
 		errs = append(errs, InvalidValue("server.auth.protect_reads", "true",
 			"requires server.auth.token_file or server.auth.tokens"))
 	}
 	return errors.Join(errs...)
+}
+
+// MissingToken is why a process refuses to start, and MissingTokenFix lists the remedies.
+const (
+	MissingToken    = "other hosts can reach this address, and the API has no token"
+	MissingTokenFix = "create one with `openssl rand -hex 32 > token` and set server.auth.token_file in the --config file, " +
+		"or listen on 127.0.0.1, or set server.auth.disabled: true"
+)
+
+// ValidateExposure returns an error if other hosts could use the API without a token. It is not part of Validate, because
+// commands that do not listen read the same file, without the --listen of its processes.
+func (s *Server) ValidateExposure(ctx context.Context) error {
+	if s.Auth.OwnTokenFile() != "" || s.Auth.Disabled || s.OnLoopback(ctx) {
+		return nil
+	}
+	return InvalidValue("server.listen", s.Listen, MissingToken+"; "+MissingTokenFix)
+}
+
+// OnLoopback reports whether the host of Listen resolves to loopback addresses only.
+func (s *Server) OnLoopback(ctx context.Context) bool {
+	host, _, _ := net.SplitHostPort(s.Listen) // an empty host, which means all interfaces, fails to resolve
+	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	return err == nil && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !a.IsLoopback() })
 }
 
 var hostPattern = regexp.MustCompile(`^(\*|(\*\.)?[\w.-]+)$`)

@@ -65,6 +65,13 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 			program.Failure,
 			[]string{"route.strt:", "controller.lag_interval:", "controller.rebalance.threshold", "coordination.session_timeout"},
 		},
+		{
+			"configuration file without a token",
+			[]string{"--config", file("open.yaml", "route: {source: {bootstrap: [127.0.0.1:1]}, target: {bootstrap: [127.0.0.1:2]}}\n"+
+				"coordination: {backend: kafka}\n"), "--listen", ":0"},
+			program.Failure,
+			[]string{"server.listen", "server.auth.token_file", "server.auth.disabled"},
+		},
 		{"configuration file without coordination", []string{"--config", file("none.yaml", "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}}\n")}, program.Failure, []string{"coordination.zookeeper"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {

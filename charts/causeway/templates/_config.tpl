@@ -115,7 +115,9 @@ listen: ":8080"
 advertise: "${POD_IP}"
 auth:
   token_file: /etc/causeway/auth/token
+  {{- if kindIs "bool" .Values.auth.protectReads }}
   protect_reads: {{ .Values.auth.protectReads }}
+  {{- end }}
   {{- with .Values.auth.tokens }}
   tokens:
     {{- range . }}

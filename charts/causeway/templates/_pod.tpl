@@ -150,11 +150,12 @@ scheme: {{ include "causeway.scheme" . }}
 # first pod. /readyz would fail on all pods during a later outage. As a startupProbe, /startupz would restart a
 # process that starts during a source outage, although a failover needs that process.
 readinessPath: /startupz
-{{- if .Values.rack.enabled }}
 env:
+{{- if .Values.rack.enabled }}
   - name: POD_ZONE
     valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" .Values.rack.label | quote }}}}
 {{- end }}
+  - {name: CAUSEWAY_TOKEN_FILE, value: /etc/causeway/auth/token} # for `kubectl exec POD -- causeway status`
 volumes:
   {{- with .Values.tls.secret }}
   - name: tls

@@ -193,8 +193,12 @@ func (a *response) asError(target *url.URL, token string) error {
 			failed.Message += ": " + fmt.Sprintf("%.200s", line)
 		}
 	}
-	if a.status == http.StatusUnauthorized && token == "" {
+	switch {
+	case a.status != http.StatusUnauthorized:
+	case token == "":
 		failed.Message += "; pass the token file with --token-file or CAUSEWAY_TOKEN_FILE"
+	default:
+		failed.Message += "; pass a file with one of the server's tokens in --token-file"
 	}
 	return failed
 }

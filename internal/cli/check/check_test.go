@@ -458,7 +458,7 @@ func TestCheckTellsAnEarlierCopyFromATopicOfAnotherOwner(t *testing.T) {
 	requireCounts(t, l.check(t, file), 0, 0)
 }
 
-func TestCheckFailsForAWritableAPIWithoutAToken(t *testing.T) {
+func TestCheckFailsForAnExposedAPIWithoutAToken(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
 	for more, want := range map[string]int{
@@ -469,9 +469,11 @@ func TestCheckFailsForAWritableAPIWithoutAToken(t *testing.T) {
 		``:                                   0,
 		`server: {listen: "localhost:8080"}`: 0,
 		`server: {listen: "[::1]:8080"}`:     0,
-		`server: {listen: ":8080", read_only: true}`:            0,
+		`server: {listen: ":8080", read_only: true}`:            1,
 		`server: {listen: ":8080", auth: {token_file: /token}}`: 0,
 	} {
 		requireCounts(t, l.check(t, l.file(t, "include: [orders]", "", more+"\n")), want, 0)
 	}
+	disabled := l.file(t, "include: [orders]", "", `server: {listen: ":8080", auth: {disabled: true}}`+"\n")
+	requireCounts(t, l.check(t, disabled), 0, 1)
 }

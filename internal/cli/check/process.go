@@ -5,30 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
-// checkAPI reports an API through which anyone on the network could reset offsets or remove topics.
+// checkAPI reports an API that other hosts can reach, and that has no token.
 func (p *checker) checkAPI(ctx context.Context) {
 	s := &p.file.Server
-	if s.Auth.OwnTokenFile() == "" && !s.ReadOnly && !listensOnLoopback(ctx, s.Listen) {
-		p.add(result{Error, "server.listen (--listen)", s.Listen, api.OpenWrites, api.OpenWritesFix})
+	switch {
+	case s.ValidateExposure(ctx) != nil:
+		p.add(result{Error, "server.listen (--listen)", s.Listen, config.MissingToken, config.MissingTokenFix})
+	case s.Auth.Disabled && !s.OnLoopback(ctx):
+		p.add(result{
+			Warning, "server.auth.disabled", "true", "the API serves everybody who can reach " + s.Listen,
+			"set server.auth.token_file instead, unless a proxy or a firewall protects the API",
+		})
 	}
-}
-
-// listensOnLoopback reports whether the host of a listen address resolves to loopback addresses only.
-func listensOnLoopback(ctx context.Context, listen string) bool {
-	host, _, _ := net.SplitHostPort(listen) // the address was validated; an empty host fails to resolve
-	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	return err == nil && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !a.IsLoopback() })
 }
 
 // checkSpill checks that the disk has room for worker.spill.max_bytes. Without this check, a disk that is too small

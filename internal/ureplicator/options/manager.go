@@ -70,6 +70,7 @@ func commonOptions(role string) []option {
 			key:   role + ".hostname",
 			usage: "host name that other processes use to reach this " + role + "; default: the host name",
 		},
+		{name: "tokenFile", key: role + ".token.file", usage: tokenFileUsage},
 		{
 			name:  "allowedHosts",
 			key:   role + ".allowed.hosts",

@@ -67,6 +67,7 @@ func (p Program) Parse(args []string) (Result, error) {
 	}
 	f.Compat.Unrestricted = true
 	f.Compat.NoFlags = true
+	f.Compat.TokenOptional = true
 	for _, o := range p.options {
 		if o.ignored && given.isSet(o.name) {
 			given.warn("-%s %s", o.name, o.usage)
@@ -141,12 +142,23 @@ func readServer(v *values, portOption string, f *config.File) error {
 	f.Compat.Hostname = config.HostName(v.text("hostname"), "localhost")
 	f.Server.AllowedHosts = v.list("allowedHosts")
 	hostsErr := config.ValidateHosts("-allowedHosts", f.Server.AllowedHosts)
+	tokenErr := readTokenFile(v, "tokenFile", f)
 	port, err := strconv.ParseUint(v.text(portOption), 10, 16)
 	if err != nil && v.text(portOption) != "" {
-		return errors.Join(invalid(portOption, v.text(portOption), "must be a port number"), hostsErr)
+		return errors.Join(invalid(portOption, v.text(portOption), "must be a port number"), hostsErr, tokenErr)
 	}
 	f.Server.Listen = net.JoinHostPort("", strconv.FormatUint(port, 10))
-	return hostsErr
+	return errors.Join(hostsErr, tokenErr)
+}
+
+// tokenFileUsage is the help text of the option that readTokenFile reads.
+const tokenFileUsage = "file with the API token of all processes; without it, other hosts can use only uReplicator's REST API"
+
+// readTokenFile reads the option that sets server.auth.token_file.
+func readTokenFile(v *values, name string, f *config.File) error {
+	f.Server.Auth.TokenFile = v.text(name)
+	_, err := config.ReadToken("-"+name, f.Server.Auth.TokenFile)
+	return err
 }
 
 // zooKeeperSecurity is the YAML file with the credentials and TLS settings for ZooKeeper. Workers and controllers can

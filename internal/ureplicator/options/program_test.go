@@ -35,6 +35,32 @@ func TestOptionsOfRemovedFeaturesNameTheirReplacement(t *testing.T) {
 	}
 }
 
+func TestEveryProgramTakesAnOptionalToken(t *testing.T) {
+	t.Parallel()
+	f := newFiles(t)
+	token := f.write("token", "s3cret")
+	manager := []string{
+		"-config", f.write("clusters.properties", "kafka.cluster.zkStr.a=zk:2181\n"), "-zookeeper", "zk:2181",
+		"-srcClusters", "a", "-destClusters", "b", "-managerPort", "1", "-deployment", "d",
+	}
+	for _, row := range []struct {
+		program Program
+		args    []string
+		option  string
+	}{{Worker(), f.args(), "-token_file"}, {Controller(), minimalArgs(), "-tokenFile"}, {Manager(), manager, "-tokenFile"}} {
+		without, err := row.program.Parse(row.args)
+		require.NoError(t, err)
+		require.True(t, without.File.Compat.TokenOptional)
+
+		with, err := row.program.Parse(append([]string{row.option, token}, row.args...))
+		require.NoError(t, err)
+		require.Equal(t, token, with.File.Server.Auth.TokenFile)
+
+		_, err = row.program.Parse(append([]string{row.option, token + ".missing"}, row.args...))
+		require.ErrorContains(t, err, row.option)
+	}
+}
+
 // The controller names a cluster after its chroot, and two ensembles often have the same chroot.
 func TestClustersWithTheSameChrootStayApart(t *testing.T) {
 	t.Parallel()

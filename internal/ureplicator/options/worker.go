@@ -45,6 +45,7 @@ func Worker() Program {
 		sharedTopicsOption(),
 		{name: "worker_port", fallback: "0", usage: "port of the REST API; 0 = disabled"},
 		{name: "worker_hostname", usage: "host name that is advertised to other processes; default: the host name"},
+		{name: "token_file", usage: tokenFileUsage},
 		{name: "allowed_hosts", usage: "comma-separated additional host names under which clients may call the API"},
 		{
 			name:     "abort_on_send_failure",
@@ -140,7 +141,9 @@ func (r *workerReader) readServer() error {
 	r.Compat.Hostname = r.v.text("worker_hostname")
 	r.Server.Listen = net.JoinHostPort("", strconv.Itoa(port))
 	r.Server.AllowedHosts = r.v.list("allowed_hosts")
-	return config.ValidateHosts("-allowed_hosts", r.Server.AllowedHosts)
+	hostsErr := config.ValidateHosts("-allowed_hosts", r.Server.AllowedHosts)
+	tokenErr := readTokenFile(r.v, "token_file", r.File)
+	return errors.Join(hostsErr, tokenErr)
 }
 
 // readFederated converts the options to a configuration with clusters and without routes. The route settings in the

@@ -11,7 +11,11 @@ func TestAPISettingsFollowFromTheToken(t *testing.T) {
 	t.Parallel()
 	const service = "- mirror-causeway.mirrors.svc\n"
 	for text, want := range map[string]struct{ has, lacks []string }{
-		`{auth: {secret: s}}`: {has: []string{`"name":"s"`, "token_file: "}, lacks: []string{"allowed_hosts", "protect_reads: true"}},
+		`{auth: {secret: s}}`: {
+			has:   []string{`"name":"s"`, "token_file: ", "name: CAUSEWAY_TOKEN_FILE"},
+			lacks: []string{"allowed_hosts", "protect_reads"},
+		},
+		`{auth: {secret: s, protectReads: false}}`: {has: []string{"protect_reads: false"}},
 		`{auth: {secret: s, protectReads: true, tokens: [{name: ci, role: viewer, secret: v, key: k}]}, serviceMonitor: {enabled: true, token: ci}}`: {
 			has: []string{`{"key":"k","path":"named/ci"}],"name":"v"`, "token_file: /etc/causeway/auth/named/ci", `credentials: {name: "v", key: "k"}`},
 		},

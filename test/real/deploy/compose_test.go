@@ -43,10 +43,12 @@ func TestComposeServicesReferToEachOther(t *testing.T) {
 	services := compose(t)
 	for name, s := range services {
 		for _, volume := range s.Volumes {
-			require.FileExists(t, inRoot(strings.Split(volume, ":")[0]), name)
+			if strings.HasPrefix(volume, "./") {
+				require.FileExists(t, inRoot(strings.Split(volume, ":")[0]), name)
+			}
 		}
 		for _, port := range s.Ports {
-			require.True(t, strings.HasPrefix(port, "127.0.0.1:"), "%s: the API token is public", name)
+			require.True(t, strings.HasPrefix(port, "127.0.0.1:"), "%s: Prometheus and Grafana have no login", name)
 		}
 		if s.Build != "" {
 			require.Equal(t, name, s.Hostname, "a process advertises its host name")
@@ -61,6 +63,23 @@ func TestComposeServicesReferToEachOther(t *testing.T) {
 	require.Contains(t, grafana.file(t, "/etc/grafana/provisioning/datasources/causeway.yaml"), "http://prometheus:9090")
 }
 
+// composeToken runs the service token with dir as its volume, and returns what it prints.
+func composeToken(t *testing.T, dir string) string {
+	t.Helper()
+	line := compose(t)["token"].Command
+	line[len(line)-1] = strings.ReplaceAll(line[len(line)-1], "/secrets", dir)
+	return strings.TrimSpace(harness.Run(t, line...).OK(t))
+}
+
+func TestComposeGeneratesItsTokenOnce(t *testing.T) {
+	t.Parallel()
+	volume := t.TempDir()
+	token := composeToken(t, volume)
+	require.Regexp(t, `^\S{32,}$`, token)
+	require.Equal(t, token, composeToken(t, volume))
+	require.NotEqual(t, token, composeToken(t, t.TempDir()))
+}
+
 // The test runs the command lines of the clients and of the mirrors, and then the commands in docs/guides/deploy.md.
 func TestComposeMirrorsItsTraffic(t *testing.T) {
 	testkit.LongOnly(t)
@@ -68,10 +87,12 @@ func TestComposeMirrorsItsTraffic(t *testing.T) {
 	l, services := newLab(t, "composed"), compose(t)
 	local := strings.NewReplacer("orders", l.topic, "billing", l.topic, "source:9092", l.source.Bootstrap()[0])
 	mirrors := map[string]host{}
+	secrets := t.TempDir()
+	composeToken(t, secrets)
+	token := filepath.Join(secrets, "token")
 	for _, name := range []string{"mirror-1", "mirror-2"} {
 		s := services[name]
 		tokenPath := s.Environment["CAUSEWAY_TOKEN_FILE"]
-		token := write(t, t.TempDir(), "token", s.file(t, tokenPath))
 		h := l.localHost(t, local.Replace(s.file(t, "/etc/causeway/causeway.yaml"))+"coordination: {name: "+l.topic+"}\n", tokenPath, token)
 		h.environ["CAUSEWAY_TOKEN_FILE"] = token
 		h.startPod(t, name, slices.Concat(dockerfile(t)["ENTRYPOINT"][0], s.Command))

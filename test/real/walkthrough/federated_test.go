@@ -93,6 +93,7 @@ func TestFederatedUReplicatorIsReplaced(t *testing.T) {
 	manager, controller := harness.FreeAddress(t), harness.FreeAddress(t)
 	s := newSite(t, uReplicatorGuide, "zk1:2181", root, "zk-a:2181", root+"/a", "zk-b:2181", root+"/b",
 		"kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0], "manager-1:8100", manager,
+		"127.0.0.1:8100", manager,
 		"-managerPort 8100", "-managerPort "+portOf(manager), "-port 9000", "-port "+portOf(controller),
 		"-worker_port 8090", "-worker_port "+portOf(harness.FreeAddress(t)),
 	)

@@ -107,6 +107,7 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	s := newSite(t, uReplicatorGuide,
 		"zk1:2181", zookeeper, "kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0],
 		"mirror-1:8090", first, "mirror-2:8090", second, "controller-1:9000", controller,
+		"127.0.0.1:8090", first, "127.0.0.1:9000", controller,
 	)
 	writeUReplicatorFiles(s)
 	kafka.CreateTopic(t, "orders", 2, nil)

@@ -33,7 +33,6 @@ func TestMirrorMaker1IsReplaced(t *testing.T) {
 	}
 	s := newSite(t, "guides/migrate-from-mirrormaker1.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0],
 		"visits|accounts", visits+"|"+accounts, "mirror-maker", group, "mirror-a-b", kafkatest.Name(t, "mirror"))
-	s.Replace("mirror-1:8080", s.address)
 
 	mm1 := harness.NewProcess(t, "MirrorMaker 1")
 	java, err := kafkatest.MirrorMaker1(mm1.Dir)

@@ -68,7 +68,6 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 	kafkatest.RequireMirrorMaker(t, kafkatest.Kafka3)
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	s := newSite(t, "guides/migrate-from-mirrormaker2.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0])
-	s.Replace("mirror-1:8080", s.address)
 	for topic, partitions := range map[string]int{"bills": 2, "payments.txn": 2, "payments.eu": 1, "payments.replica": 1, "payments.x-internal": 1} {
 		source.CreateTopic(t, topic, partitions, nil)
 	}

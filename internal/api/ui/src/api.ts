@@ -130,6 +130,8 @@ async function call(method: string, path: string, init: RequestInit, timeoutMs =
   if (response.ok) return response;
   // An error response from a proxy may not be JSON.
   const failure = (await response.json().catch(() => null)) as Partial<Schemas["Failure"]> | null;
+  // The server has no token that the user could enter. Its message says how to configure one.
+  if (failure?.code === "token_not_configured") throw new ApiError(0, failure.message ?? "the server has no API token");
   // A single sign-on proxy responds like this when its session has expired. A token would not help.
   if (response.type === "opaqueredirect" || (response.status === 401 && failure?.code !== "unauthorized")) {
     throw new ApiError(0, "a proxy requires a new sign-in; reload this page");

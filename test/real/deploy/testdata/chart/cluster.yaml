@@ -38,7 +38,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
         listen: :8080
       worker:
@@ -80,6 +79,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi
@@ -188,7 +189,6 @@ spec:
           server:
             advertise: ${POD_IP}
             auth:
-              protect_reads: false
               token_file: /etc/causeway/auth/token
             listen: :8080
           worker:
@@ -229,6 +229,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
           ports: [{"containerPort":8080,"name":"http"}]
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
@@ -306,7 +308,6 @@ spec:
           server:
             advertise: ${POD_IP}
             auth:
-              protect_reads: false
               token_file: /etc/causeway/auth/token
             listen: :8080
           worker:
@@ -347,6 +348,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
           ports: [{"containerPort":8080,"name":"http"}]
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
@@ -481,7 +484,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
         listen: :8080
       worker:
@@ -522,6 +524,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi

@@ -166,6 +166,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
         - name: KAFKA_USER
           valueFrom:
             secretKeyRef:
@@ -730,6 +732,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
             - name: KAFKA_USER
               valueFrom:
                 secretKeyRef:
@@ -915,6 +919,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
             - name: KAFKA_USER
               valueFrom:
                 secretKeyRef:
@@ -1175,6 +1181,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
         - name: KAFKA_USER
           valueFrom:
             secretKeyRef:

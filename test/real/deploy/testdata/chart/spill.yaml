@@ -38,7 +38,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
         listen: :8080
       worker:
@@ -83,6 +82,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi
@@ -191,7 +192,6 @@ spec:
           server:
             advertise: ${POD_IP}
             auth:
-              protect_reads: false
               token_file: /etc/causeway/auth/token
             listen: :8080
           worker:
@@ -235,6 +235,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
           ports: [{"containerPort":8080,"name":"http"}]
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
@@ -312,7 +314,6 @@ spec:
           server:
             advertise: ${POD_IP}
             auth:
-              protect_reads: false
               token_file: /etc/causeway/auth/token
             listen: :8080
           worker:
@@ -356,6 +357,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
           ports: [{"containerPort":8080,"name":"http"}]
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
@@ -497,7 +500,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
         listen: :8080
       worker:
@@ -541,6 +543,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi

@@ -35,7 +35,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
         listen: :8080
       worker:
@@ -77,6 +76,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi
@@ -168,7 +169,6 @@ spec:
           server:
             advertise: ${POD_IP}
             auth:
-              protect_reads: false
               token_file: /etc/causeway/auth/token
             listen: :8080
           worker:
@@ -209,6 +209,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
           ports: [{"containerPort":8080,"name":"http"}]
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
@@ -332,7 +334,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
         listen: :8080
       worker:
@@ -373,6 +374,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi

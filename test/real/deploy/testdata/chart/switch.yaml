@@ -41,7 +41,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
           tokens:
           - name: gateway
@@ -86,6 +85,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi
@@ -359,7 +360,6 @@ spec:
           server:
             advertise: ${POD_IP}
             auth:
-              protect_reads: false
               token_file: /etc/causeway/auth/token
               tokens:
               - name: gateway
@@ -403,6 +403,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
           ports: [{"containerPort":8080,"name":"http"}]
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
@@ -575,7 +577,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
           tokens:
           - name: gateway
@@ -619,6 +620,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi

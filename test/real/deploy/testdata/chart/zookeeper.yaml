@@ -46,7 +46,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
         listen: :8080
       worker:
@@ -90,6 +89,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi
@@ -207,7 +208,6 @@ spec:
           server:
             advertise: ${POD_IP}
             auth:
-              protect_reads: false
               token_file: /etc/causeway/auth/token
             listen: :8080
           worker:
@@ -250,6 +250,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
           ports: [{"containerPort":8080,"name":"http"}]
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
@@ -336,7 +338,6 @@ spec:
           server:
             advertise: ${POD_IP}
             auth:
-              protect_reads: false
               token_file: /etc/causeway/auth/token
             listen: :8080
           worker:
@@ -379,6 +380,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: CAUSEWAY_TOKEN_FILE
+              value: /etc/causeway/auth/token
           ports: [{"containerPort":8080,"name":"http"}]
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
@@ -522,7 +525,6 @@ metadata:
       server:
         advertise: ${POD_IP}
         auth:
-          protect_reads: false
           token_file: /etc/causeway/auth/token
         listen: :8080
       worker:
@@ -565,6 +567,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: CAUSEWAY_TOKEN_FILE
+          value: /etc/causeway/auth/token
       resources:
         limits:
           memory: 256Mi
