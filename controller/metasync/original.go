@@ -20,7 +20,7 @@ func (t *topicConfigs) original(policy topicconfig.Policy, changes []Change) top
 	settings := policy.Settings(t.record.Original, t.sourceConfigs, t.target.Configs, t.overrides, planned)
 	// A held value of the source may be a mistake, so a failback must not create the topic with it.
 	for key, setting := range settings {
-		if t.held[key] != "" && policy.Overrides[key] == "" {
+		if policy.Enabled && t.held[key] != "" && policy.Overrides[key] == "" {
 			setting.Own = ""
 			settings[key] = setting
 		}
