@@ -103,7 +103,7 @@ func (c adminCluster) readers(ctx context.Context, topics []string) (members map
 	if err == nil {
 		members, err = c.Groups.Readers(ctx, listing, topics)
 	}
-	if err != nil && errclass.Of(err) != errclass.Authorization {
+	if err != nil {
 		return nil, fmt.Errorf("describe the consumer groups on %s: %w", c.Name, err)
 	}
 	return members, nil

@@ -13,7 +13,7 @@ import (
 // topics. Such a group may read the topics in which it has offsets, or any topic if it has none. It gets one member with
 // those topics.
 //
-// The error includes that of the listing. After an error, the result still has the groups that could be read.
+// The error includes that of the listing, but not a missing ACL for one group. After an error, the result can be incomplete.
 func (c *Client) Readers(ctx context.Context, listing Listing, topics []string) (map[string][]Member, error) {
 	candidates := listing.readers()
 	described, err := c.Describe(ctx, candidates)
@@ -42,7 +42,10 @@ func (c *Client) Readers(ctx context.Context, listing Listing, topics []string) 
 		return slices.ContainsFunc(member.Topics, func(topic string) bool { return slices.Contains(topics, topic) })
 	}
 	maps.DeleteFunc(readers, func(_ string, members []Member) bool { return !slices.ContainsFunc(members, reads) })
-	return readers, firstRetriable(listing.Err, err)
+	if retriable(err) {
+		return readers, firstRetriable(listing.Err, err)
+	}
+	return readers, listing.Err
 }
 
 // readers returns the groups that may have members which read topics.

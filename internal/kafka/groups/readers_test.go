@@ -18,7 +18,8 @@ import (
 
 func readersOf(t *testing.T, c *Client, listing Listing, topic string) []string {
 	t.Helper()
-	readers, _ := c.Readers(t.Context(), listing, []string{topic})
+	readers, err := c.Readers(t.Context(), listing, []string{topic})
+	require.NoError(t, err)
 	return slices.Sorted(maps.Keys(readers))
 }
 
