@@ -30,7 +30,8 @@ func (l *Lane) Status() status.Partition {
 	report.UnexpectedEnd = l.pos.offsets.unexpectedEnd
 	report.BytesPerSecond = l.meter.meanAt(now)
 	report.LastError = l.lastErrorLocked()
-	if !c.Continuity.Complete() {
+	omitsRecords := c.Continuity.Start.Source > 0 || c.Continuity.SourceFilter != ""
+	if omitsRecords || !c.Continuity.Complete() {
 		report.Continuity = new(c.Continuity)
 	}
 	l.setLagLocked(&report, now)

@@ -68,6 +68,24 @@ func (f *Facts) clearUnassessed(grouped, single []Condition, assessed bool) {
 	}
 }
 
+// notCovered returns Route.NotCovered. The leader does not compare the copy-only topics, so their workers' reports count.
+func (f *Facts) notCovered(partitions Partitions) []string {
+	kinds := slices.Clone(f.Comparison.NotCovered)
+	for _, p := range partitions {
+		if p.Continuity == nil || f.CopyOnly[p.Topic] == "" {
+			continue
+		}
+		if p.Continuity.SourceFilter != "" {
+			kinds = append(kinds, FilteredRecords)
+		}
+		if p.Continuity.Start.Source > max(0, p.SourceStart) {
+			kinds = append(kinds, BeforeStart)
+		}
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
+}
+
 // copyOnlyConditions returns a condition for each copy-only topic. Each has the reasons of all topics, because Group keeps
 // only one message.
 func (f *Facts) copyOnlyConditions() (all []Condition) {

@@ -183,7 +183,8 @@ type Partition struct {
 	// UnexpectedEnd is the end of the latest target range in which the worker has found more offsets than its copies and
 	// markers need, or 0. The stored offset map may not have that range yet.
 	UnexpectedEnd route.Offset `json:"unexpected_end,omitempty"`
-	// Continuity is that of the worker's checkpoint, which may not be stored yet. It is nil while it is complete.
+	// Continuity is that of the worker's checkpoint, which may not be stored yet. It is nil while it is complete, unless
+	// a start position or a filter omits records.
 	Continuity *route.Continuity `json:"continuity,omitempty"`
 
 	LagRecords int64   `json:"lag_records"`

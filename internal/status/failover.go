@@ -23,6 +23,12 @@ type Comparison struct {
 	NotCovered []string
 }
 
+// Values of Route.NotCovered.
+const (
+	FilteredRecords = "any filtered records"
+	BeforeStart     = "records before the start position"
+)
+
 // differences returns the differences that no other component has reported.
 func (c *Comparison) differences(reported []Condition, sourceReadAt, now time.Time) []Condition {
 	current := c.Differences.Current(sourceReadAt, ClustersNotCompared)

@@ -151,7 +151,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	}
 	r.Topics = result.Partitions.topicCount()
 	r.Groups = facts.GroupTotals
-	r.NotCovered = facts.Comparison.NotCovered
+	r.NotCovered = facts.notCovered(result.Partitions)
 	result.setVerdict()
 	result.Trouble = facts.Trouble.After(r, now)
 	result.Trouble.applyGrace(r.Conditions, now)

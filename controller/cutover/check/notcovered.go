@@ -5,14 +5,15 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // The values of NotCovered.
 const (
 	AcceptedGaps    = "accepted gaps"
-	FilteredRecords = "any filtered records"
-	BeforeStart     = "records before the start position"
+	FilteredRecords = status.FilteredRecords
+	BeforeStart     = status.BeforeStart
 )
 
 // NotCovered names the records of a partition that the target lacks because the operator has decided so. A recovery point

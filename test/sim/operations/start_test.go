@@ -424,3 +424,12 @@ func TestStartTargetCopiesPartitionsThatNoMirrorHasCopied(t *testing.T) {
 		d.b.awaitCount("orders", 6)
 	})
 }
+
+func TestStatusOfACopyOnlyTopicNamesTheRecordsBeforeItsStart(t *testing.T) {
+	simulate(t, func(_ *testing.T, d *deployment) {
+		d.a.create("orders")
+		d.a.write("orders")
+		d.start("--topics orders --shared-topics --start latest").run("wait")
+		d.awaitOutput(status.BeforeStart, "status")
+	})
+}
