@@ -97,8 +97,11 @@ func (m *Manager) prepareTarget(ctx context.Context, view syncView, pair *Pair, 
 	set := settings[name].Overrides
 	created := records[name].Owns(pair.Target.ID, set)
 
+	isPolicy := func(c topicconfig.Conflict) bool { return c.Key == topicconfig.CleanupPolicy }
 	var raised provision.Result
 	switch {
+	case created && slices.ContainsFunc(topicconfig.Deleting(conflicts), isPolicy):
+		// The target has not accepted the policy. An unlimited retention would hide that, and the topic would grow for ever.
 	case policy.Enabled && policy.MayChange(created, writer):
 		if raised, err = m.raiseBeforeStart(ctx, name, topicPair{sources, target, pair.Target.ID}); err != nil {
 			return err
