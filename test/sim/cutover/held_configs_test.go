@@ -100,3 +100,24 @@ func TestOperatorAppliesAChangeThatACutoverHasLeftHeld(t *testing.T) {
 		})
 	}
 }
+
+func TestChangedCleanupPolicyIsOnlyANote(t *testing.T) {
+	for from, to := range map[string]string{"delete": "compact", "compact": "delete"} {
+		t.Run(to, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.a.createWith("orders", week+" cleanup.policy="+from)
+				w.syncConfigs("")
+				p := w.run()
+				p.caughtUp()
+				w.a.alter("orders", "cleanup.policy", to)
+				w.b.awaitConfigs("orders", "cleanup.policy=delete retention.ms=-1")
+				p.awaitCondition(status.ConfigHeld, true)
+				p.awaitReadiness(status.Ready)
+				require.Zero(t, p.count(events.ConfigConflict)+p.count(events.TargetChanged))
+
+				p.succeed("sync", "apply", "orders", "--yes")
+				require.NoError(t, w.b.checkConfigs("orders", week+" cleanup.policy="+to))
+			})
+		})
+	}
+}
