@@ -354,6 +354,7 @@ var changingParts = []struct{ pattern, replacement string }{
 	{`[\d.]+m?s ago`, "DURATION ago"},
 	{`UTC \(\d+ (s|min)\)`, "UTC (DURATION)"},
 	{` for \d+ s\b`, " for DURATION"},
+	{`has failed for \d+ min`, "has failed for DURATION"},
 	{`paused for [\d.]+s`, "paused for DURATION"},
 	{`(?m)^(Gateways: +)\S+:`, "${1}HOST:"},
 }
