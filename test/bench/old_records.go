@@ -30,8 +30,7 @@ func (l *testEnv) oldRecords(ctx context.Context) (*report, error) {
 			age:        oldRecordsAge,
 			pairs:      l.opts.pairs,
 			target:     l.target,
-			candidates: []candidate{l.causeway("causeway", ""), l.mirrorMaker()},
-			compare:    [][2]string{{"causeway", "mm2"}},
+			candidates: []candidate{l.causeway("causeway", "")},
 		}
 		if l.opts.baseline != "" {
 			c.candidates = append(c.candidates, causewayAt(l.opts.baseline, "baseline", ""))
@@ -41,6 +40,8 @@ func (l *testEnv) oldRecords(ctx context.Context) (*report, error) {
 		proxy := l.target.Broker(0).Proxy()
 		if shape.far {
 			c.name += ", target far"
+			c.candidates = append(c.candidates, l.mirrorMaker())
+			c.compare = append(c.compare, [2]string{"causeway", "mm2"})
 			c.job.to = l.target.ProxyBootstrap()
 			proxy.SetDelay(oneWay)
 		}
