@@ -96,8 +96,8 @@ func spillPositionLocked(p *partition) spill.Position {
 	return position
 }
 
-// spillWithoutLanes starts spilling for the partitions of a start attempt that could not prepare the target. A partition
-// without a checkpoint has no offset to fetch from, and is not spilled.
+// spillWithoutLanes starts spilling for the partitions of a failed start attempt. A partition without a checkpoint has no
+// offset to fetch from, and is not spilled.
 func (s *spiller) spillWithoutLanes(ctx context.Context, parts []*partition, source *wire.Metadata) {
 	if s.manager == nil {
 		return

@@ -205,7 +205,7 @@ func (l *Lane) reconcileLocked() {
 		return
 	}
 
-	if l.needsExclusiveEpochLocked() {
+	if l.needsExclusiveEpochLocked() { // verifyCountLocked has found the records in the replicated log
 		if end, found := l.out.lastStored(last, next); found {
 			l.acceptLogLocked(end)
 			return
@@ -378,7 +378,7 @@ const reasonUnmatched = "the target has records after the checkpoint, and they c
 
 // ownersMayDisagreeLocked reports whether another owner may have given other sequences to the records after the
 // checkpoint. That owner would have counted records that compaction had removed when the checkpoint passed their offsets.
-// The target appends its late batches as soon as the sequence fits.
+// The target appends its late batches as soon as the sequence fits, until a new epoch has fenced them.
 func (l *Lane) ownersMayDisagreeLocked() bool { return l.pos.checkpoint.Continuity.CompactedMs > 0 }
 
 // requireLogLocked searches the target's log for the producer's last batch. It returns true if the batch was found. It

@@ -21,7 +21,7 @@ func isOpenToStrangers(ex *exchange) bool {
 
 	// The leader needs the reports of the workers, and the other processes need the leader's verdict. Without a token,
 	// only the recipient's session identifies them: it is in the coordination backend, and no response reveals it. Any
-	// ZooKeeper client may be able to read it, so it allows no command and no export of records.
+	// ZooKeeper client may be able to read it, so it allows no export of records, and no command but a worker's commit.
 	return ex.knowsSession && (op.access == accessRead || op.scope == scopeWorker)
 }
 
