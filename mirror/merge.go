@@ -21,11 +21,11 @@ const (
 	smallBatchBytes = 2 << 10
 	// smallRequestBytes is the size below which slow Produce requests limit the throughput. See smallBytes.
 	smallRequestBytes = 32 << 10
-	// smallUnpipelinedBytes limits the size of a small batch in a partition that sends only one batch per round trip. Such a
-	// partition has a backlog if it buffers this many bytes.
+	// smallUnpipelinedBytes replaces smallRequestBytes for the partitions that send only one batch per round trip. Such a
+	// partition has a backlog once it buffers this many bytes.
 	smallUnpipelinedBytes = 128 << 10
-	// mergeBytesPerSecond is about the rate at which one core merges compressed batches. See unpipelinedSmallBytes.
-	mergeBytesPerSecond = 50 << 20
+	// slowBytesPerSecond is the rate below which those partitions are clearly faster if their batches are merged.
+	slowBytesPerSecond = 20 << 20
 	// distantLatency is the acknowledgement latency from which requests are slow even without replication.
 	distantLatency = 20 * time.Millisecond
 	// maxMergeRatio limits the decoding work: a batch that decompresses to more than this many times the size limit of
@@ -45,11 +45,11 @@ func smallBytes(slowBacklogs int) int {
 	return max(smallBatchBytes, smallRequestBytes/slowBacklogs)
 }
 
-// unpipelinedSmallBytes is smallBytes for the partitions that have a backlog, and send one batch per round trip. Their
-// batches are merged only if that is faster than sending them raw, which depends on the round-trip time.
+// unpipelinedSmallBytes is smallBytes for the partitions that have a backlog, and send one batch per round trip. Each must
+// fill its share of the bytes in flight, which grow with the round-trip time.
 func unpipelinedSmallBytes(roundTrip time.Duration, backlogs int) int {
-	share := int(mergeBytesPerSecond*roundTrip.Seconds()) / backlogs
-	return min(max(smallBatchBytes, share), smallUnpipelinedBytes)
+	inFlight := max(smallUnpipelinedBytes, int(slowBytesPerSecond*roundTrip.Seconds()))
+	return min(max(smallBatchBytes, inFlight/backlogs), smallUnpipelinedBytes)
 }
 
 // mergeRule selects the batches that are merged. The zero value merges nothing.
@@ -97,7 +97,7 @@ func (l *Lane) mergeRuleLocked() mergeRule {
 	rule := mergeRule{small: smallBatchBytes, maxBytes: m.maxBytes, from: m.from, keepHoles: l.keepsHolesLocked()}
 	first := slices.IndexFunc(l.in.entries, func(e entry) bool { return len(e.batch) > 0 })
 	if first >= 0 && !l.out.pipelines(l.in.entries[first].batch) {
-		m.setBacklog(m.maxBytes > 0 && l.mem.held >= smallUnpipelinedBytes)
+		m.setBacklog(m.backlog || m.maxBytes > 0 && l.mem.held >= smallUnpipelinedBytes)
 		if m.backlog { // a whole fetch is prepared before the first response, so an unknown target counts as distant
 			rule.small = unpipelinedSmallBytes(cmp.Or(l.meter.minAck, distantLatency), int(m.backlogs.Load()))
 		}

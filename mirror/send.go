@@ -217,7 +217,7 @@ func (l *Lane) ackedLocked(index uint64, base route.Offset, now time.Time) {
 	l.noteProgressLocked()
 	l.reportRecoveryLocked()
 	l.skipUnsentLocked()
-	if queue.len() == 0 {
+	if queue.len() == 0 && l.in.exhausted() {
 		l.merging.setBacklog(false)
 	}
 	l.pos.updateLag(now, l.in.reportedEnd())
