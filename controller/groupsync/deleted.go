@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -19,6 +20,12 @@ const (
 	reasonDeleted     = "the offset was deleted on the source, but the group still has one on the target"
 	reasonUnconfirmed = "the source has no offset, and does not show yet whether it was deleted: "
 )
+
+func reasonKept(routeName, group string) string {
+	return reasonDeleted + "; a consumer or an operator has committed offsets of the group on the target, " +
+		"so it is kept until you run " +
+		cmdline.WithGroup(route.CommandLine(routeName, "groups sync GROUP --force --topics TOPIC"), group)
+}
 
 // deletion describes an offset that the source no longer has.
 type deletion struct {
@@ -73,7 +80,7 @@ func (r *round) isPromoted(topic string) bool {
 // hasPendingRemoval reports whether the target may have an offset or a sync record that the group has lost on the source.
 func (r *round) hasPendingRemoval(name string, remembered *memory) bool {
 	for target, record := range remembered.orphans {
-		if !record.removes || r.target.syncRecords[name][target] != nil {
+		if !record.isSettledRemoval() || r.target.syncRecords[name][target] != nil {
 			return true
 		}
 	}
@@ -122,6 +129,10 @@ func (r *round) markDeleted(name string) {
 	}
 }
 
+// isSettledRemoval reports whether a sync record is that of a completed removal, and will expire. The sync record that
+// precedes the removal is a lasting commit, and always names a previous commit.
+func (m *syncRecord) isSettledRemoval() bool { return m.removes && m.previous == "" }
+
 // hadCommit reports whether the group has had a commit in the source partition of a sync record.
 func (m *syncRecord) hadCommit() bool { return m.source.offset >= 0 || m.removes }
 
@@ -164,7 +175,9 @@ func (p *plan) planRemoval(source route.Partition) {
 		return p.addRow(source, facts.current, problem, UnknownEffect())
 	}
 	_, targetErr := p.target.group(p.name)
-	ownOffset := facts.current >= 0 && facts.written == nil && !facts.force
+	// If the group has moved to the target, its offset in an idle partition still looks like the synced one.
+	mayHaveMoved := !p.readsOnSource(source.Topic) && p.hasOwnOffset()
+	ownOffset := facts.current >= 0 && !facts.force && (facts.written == nil || mayHaveMoved)
 	switch {
 	case targetErr != nil:
 		addProblem(p.obstacle)
@@ -180,9 +193,10 @@ func (p *plan) planRemoval(source route.Partition) {
 	case p.obstacle.State != "":
 		addProblem(resultOf(p.obstacle.Problem, reasonDeleted+"; "+p.obstacle.Reason))
 	case ownOffset:
-		row := addProblem(resultOf(TargetOffsetWins, reasonDeleted+"; "+reasonTargetWins(p.routeName(), p.name)))
+		row := addProblem(resultOf(TargetOffsetWins, reasonKept(p.routeName(), p.name)))
 		row.byClient = true
 	default:
+		removal.previous = removal.id // matches no offset; see isSettledRemoval
 		if facts.written != nil {
 			removal.previous = facts.written.id
 		}
@@ -204,7 +218,12 @@ func (p *plan) livesOnTarget(source route.Partition, facts *situation) bool {
 	record := p.memory.commits[source].deletion.record
 	// The group has not followed a cutover, so the source has only had an outdated copy of its own offset.
 	stayed := record.origin == partition.targetOrigin && partition.lookUp(max(0, record.source.offset)).Offset != facts.current
-	return stayed || record.removes || p.target.reads(p.name, partition.target.Topic)
+	return facts.written == nil && (stayed || record.removes) || p.target.reads(p.name, partition.target.Topic)
+}
+
+// hasOwnOffset reports whether the group has an offset on the target that group sync has not written, in any topic.
+func (p *plan) hasOwnOffset() bool {
+	return len(p.onTarget) > len(p.target.syncRecords[p.name])
 }
 
 // readsOnSource reports whether the group has offsets in a source topic that were not deleted.
@@ -229,7 +248,7 @@ func (p *plan) addRemovalRecord(source route.Partition, removal *syncRecord) {
 
 	stored := deleted.record
 	aged := p.readsOnSource(source.Topic) && p.start.Sub(stored.at) >= p.term.refresh
-	if !stored.removes || stored.previous != "" || aged {
+	if !stored.isSettledRemoval() || aged {
 		p.unsynced[partition.target] = unsyncedRecord{syncRecord: removal, targetOrigin: partition.targetOrigin}
 	}
 }

@@ -177,7 +177,7 @@ func TestOffsetOfAClientIsNotRemovedUnlessThatIsForced(t *testing.T) {
 	r.target.commit("billing", orders(0), 70)
 	delete(r.source.offsets, "billing")
 	r.expect(70, TargetOffsetWins)
-	require.Len(t, r.target.offsets["billing"], 1)
+	require.Len(t, r.target.offsets["billing"], 3, "the group may have moved, and may be stopped only briefly")
 	r.restart()
 	r.requireNamed(Request{})
 
@@ -185,17 +185,54 @@ func TestOffsetOfAClientIsNotRemovedUnlessThatIsForced(t *testing.T) {
 	require.Empty(t, r.target.offsets["billing"])
 }
 
-func TestDeletedGroupThatRunsOnTheTargetBelongsToTheTarget(t *testing.T) {
+func TestMovedGroupKeepsTheOffsetsOfItsIdlePartitions(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	r.expect(50, Exact)
+	r := syncedRig(t)
 	r.target.commit("billing", orders(0), 70)
 	r.target.join("orders")
 	delete(r.source.offsets, "billing")
-	require.Empty(t, r.round().Groups)
-	r.target.leave()
-	require.Empty(t, r.round().Groups)
-	require.EqualValues(t, 70, r.target.offset("billing"))
+	for _, change := range []func(){func() {}, r.target.leave, func() { r.restart() }} {
+		change()
+		require.Empty(t, r.round().Groups)
+		require.Equal(t, groups.Offsets{orders(0): {Offset: 70}, orders(1): {Offset: 50}, orders(2): {}}, r.target.offsets["billing"])
+	}
+}
+
+func TestSyncRecordOfARemovalExpiresAfterAnInterruptedRound(t *testing.T) {
+	t.Parallel()
+	deleteGroup := func(r *rig) {
+		delete(r.source.offsets, "billing")
+		r.round()
+	}
+	for name, remove := range map[string]func(*rig){
+		"a group": deleteGroup,
+		"with a new leader": func(r *rig) {
+			deleteGroup(r)
+			r.restart()
+		},
+		"one partition": func(r *rig) {
+			delete(r.source.offsets["billing"], orders(0))
+			r.round()
+		},
+		"the offset of a client": func(r *rig) {
+			r.target.commit("billing", orders(0), 70)
+			deleteGroup(r)
+			r.billing(Request{Force: "billing"})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := syncedRig(t)
+			r.target.expiringErr = errDown
+			remove(r)
+			require.Equal(t, route.NoOffset, r.target.offset("billing"))
+
+			r.target.expiringErr = nil
+			r.round()
+			r.target.expire()
+			require.NotContains(t, r.target.offsets[SyncRecordGroup("billing")], orders(0))
+		})
+	}
 }
 
 func TestGroupThatIsDeletedAfterACutover(t *testing.T) {

@@ -45,6 +45,7 @@ type fakeCluster struct {
 	lineageErr           error            // fails reading the lineage records
 	commitErr            error            // fails the commits of the synced groups
 	syncRecordErr        error            // fails the commits of the sync records
+	expiringErr          error            // fails the commits that are not lasting
 	retention            time.Duration
 	commits, syncRecords int // the numbers of committed offsets and sync records
 }
@@ -173,6 +174,9 @@ func (c *fakeCluster) commitAll(commits map[string]groups.Offsets, lasting bool)
 			err, count := c.commitErr, &c.commits
 			if strings.HasPrefix(name, lineage.SyncPrefix) {
 				err, count = c.syncRecordErr, &c.syncRecords
+			}
+			if err == nil && !lasting {
+				err = c.expiringErr
 			}
 			if err != nil {
 				failures[name][p] = err

@@ -431,7 +431,9 @@ func (p *plan) finish(failures groups.Failures) {
 		}
 		remembered.written[target] = written
 		if written.removes { // commitUnsynced lets the sync record expire
-			p.unsynced[target] = unsyncedRecord{syncRecord: written}
+			settled := *written
+			settled.previous = ""
+			p.unsynced[target] = unsyncedRecord{syncRecord: &settled}
 		}
 	}
 

@@ -234,6 +234,9 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 	// After a rewind, a consumer on the target is likely to reach the previous offset, so the sync record must no
 	// longer name it.
 	r.commitSyncRecords(ctx, plans, func(p *plan, target route.Partition, m *syncRecord) bool {
+		if m.removes { // commitUnsynced replaces the sync record
+			return false
+		}
 		rewound := failures[p.name][target] == nil && m.previous != "" && m.offset < p.onTarget[target].Offset
 		m.previous = ""
 		return rewound
