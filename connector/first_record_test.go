@@ -173,3 +173,26 @@ func TestReverseDirectionCreatesATopicWithItsFormerReplicationFactor(t *testing.
 	require.Equal(t, 2, target.TopicInfo("orders-copy").NumReplicas)
 	require.Contains(t, l.awaitEvents(events.ConfigConflict, 1)[0].Reason, "retention.ms")
 }
+
+func TestNewTopicFollowsASourceThatNoLongerDeletesByRetention(t *testing.T) {
+	t.Parallel()
+	l := newConfigFixture(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"cleanup.policy": "compact"}))
+	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"cleanup.policy": "compact,delete"}))
+
+	store := openDir(t, t.TempDir())
+	created := func(string, topicconfig.Record, bool) (topicconfig.Record, bool) {
+		return topicconfig.Record{Creating: []string{"cleanup.policy"}}, true
+	}
+	require.NoError(t, topicconfig.Records(store).Update(t.Context(), []string{"orders-copy"}, created))
+	l.connector, l.events, _ = startAs(t, l.source.ListenAddrs(), l.target.ListenAddrs(), store,
+		func(cfg *connector.Config, _ *handler.Config) { cfg.TopicConfigs.Enabled = true })
+	l.connector.Assignment.Add(parts("orders", 1)...)
+
+	testkit.AwaitTrue(t, func() bool {
+		shown := l.connector.Shown()
+		return len(shown) > 0 && (shown[0].Copying || shown[0].Halt() != nil)
+	})
+	require.Nil(t, l.connector.Shown()[0].Halt())
+	l.requireCreated("orders-copy", map[string]string{"cleanup.policy": "compact"})
+}

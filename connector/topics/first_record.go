@@ -98,9 +98,10 @@ func (m *Manager) prepareTarget(ctx context.Context, view syncView, pair *Pair, 
 	created := records[name].Owns(pair.Target.ID, set)
 
 	isPolicy := func(c topicconfig.Conflict) bool { return c.Key == topicconfig.CleanupPolicy }
+	_, raisesPolicy := policy.Raises(sources.topics, target)[topicconfig.CleanupPolicy]
 	var raised provision.Result
 	switch {
-	case created && slices.ContainsFunc(topicconfig.Deleting(conflicts), isPolicy):
+	case created && !raisesPolicy && slices.ContainsFunc(topicconfig.Deleting(conflicts), isPolicy):
 		// The target has not accepted the policy. An unlimited retention would hide that, and the topic would grow for ever.
 	case policy.Enabled && policy.MayChange(created, writer):
 		if raised, err = m.raiseBeforeStart(ctx, name, topicPair{sources, target, pair.Target.ID}); err != nil {
