@@ -68,6 +68,7 @@ type configState struct {
 	compared  bool     // a comparison has succeeded
 	conflicts []topicconfig.Conflict
 	syncing   []string // the keys of the conflicts that config sync will resolve or report
+	command   string   // stops the deletions of the conflicts, and deletes nothing; empty if there is none
 	err       error    // why the latest comparison failed; if set, conflicts holds an earlier result
 	reported  string   // the reason of the latest event, or "" after a comparison without conflicts
 }
@@ -105,7 +106,11 @@ func (s configState) risk(target string) string {
 	if s.pending() {
 		return fmt.Sprintf("the configs of target topic %s have not been compared with the source's yet: %v", target, s.err)
 	}
-	return topicconfig.Describe(target, topicconfig.Deleting(s.conflicts))
+	risk := topicconfig.Describe(target, topicconfig.Deleting(s.conflicts))
+	if risk != "" && s.command != "" {
+		risk += "; to keep the records, run `" + s.command + "`"
+	}
+	return risk
 }
 
 // record stores the result of a config comparison and updates the risks. It returns the new state, and whether an event
@@ -118,11 +123,13 @@ func (w *ConflictMonitor) record(target string, next configState) (state configS
 		next.readAt = last.readAt
 		next.conflicts = last.conflicts
 		next.syncing = last.syncing
+		next.command = last.command
 		next.err = last.err
 	}
 	next.compared = next.err == nil || last.compared
 	if next.err != nil {
 		next.conflicts = last.conflicts
+		next.command = last.command
 	}
 	switch {
 	case !next.reporter:
@@ -297,6 +304,7 @@ func (w *ConflictMonitor) read(ctx context.Context, targets []string, local Grou
 		case state.err == nil:
 			have := topicconfig.Target{Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target]}
 			state.conflicts, state.syncing = view.conflicts(target, meta.Topics[target].ID, sources[target], have)
+			state.command = m.raiseCommand(target, sources[target], have)
 			if slices.ContainsFunc(state.deletingUntilSync(), func(c topicconfig.Conflict) bool { return w.isNew(target, c) }) {
 				toRaise[target] = topicPair{sources[target], have, meta.Topics[target].ID}
 			}
@@ -317,6 +325,15 @@ func (w *ConflictMonitor) read(ctx context.Context, targets []string, local Grou
 		states[target] = state
 	}
 	return states
+}
+
+// raiseCommand returns configState.command. Its values are those for a shared topic, which keep every present record.
+func (m *Manager) raiseCommand(name string, sources sourceSet, have topicconfig.Target) string {
+	conflicts := topicconfig.Deleting(sources.policy.SharedConflicts(sources.topics, have))
+	if len(conflicts) == 0 {
+		return ""
+	}
+	return topicconfig.AlterCommand(m.cfg.TargetBootstrap, name, topicconfig.Resolving(conflicts))
 }
 
 // conflicts returns configState.conflicts and configState.syncing for one target topic.

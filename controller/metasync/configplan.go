@@ -39,8 +39,6 @@ type topicConfigs struct {
 	held    map[string]string
 	whyHeld string
 	deletes bool // the held changes are due, or an operator has confirmed them
-	// heldOnSource has the configs in which the source topic keeps more, because the forward direction has held a change.
-	heldOnSource []string
 }
 
 // created reports whether the route has created the target topic.
@@ -241,9 +239,7 @@ func (t *topicConfigs) nextRecord(created bool) topicconfig.Record {
 		next.Creating = nil
 		next.Created = t.targetID
 	}
-	if len(t.held) == 0 || len(next.Sources) == 0 {
-		next.Sources = t.sourceIDs
-	}
+	next.Sources = t.sourceIDs
 	return next
 }
 

@@ -59,12 +59,7 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot, plan configP
 		if len(needed) > 0 {
 			from.settings, from.failed = s.deps.Source.Admin.DescribeTopicSettings(ctx, nil, needed...)
 		}
-		// The topic IDs are read after the configs. Otherwise the configs of a topic that has just been recreated could
-		// be taken for those of the old topic.
 		var err error
-		if now.source, err = Metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
-			return nil, err
-		}
 		if originals, err = s.readOriginals(ctx, sources); err != nil {
 			return nil, err
 		}
@@ -185,7 +180,6 @@ func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs 
 			Configs:    from.settings[topic.Source].Effective,
 			Set:        from.settings[topic.Source].Overrides,
 		}
-		configs.heldOnSource = r.originals[topic.Source].StillHeld(found.Configs, configs.target.Configs)
 		configs.sourceConfigs = append(configs.sourceConfigs,
 			r.policyOf(mirror).WithoutStandbySettings(found, r.originals[topic.Source], configs.target.Configs))
 	}

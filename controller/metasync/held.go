@@ -186,24 +186,6 @@ func heldNotes(changes []Change) (notes []status.Condition) {
 	return notes
 }
 
-// notes returns the conditions of a round that are not failures.
-func (r *configRound) notes() []status.Condition {
-	notes := heldNotes(r.changes)
-	for _, m := range r.now.topics {
-		t := r.inputs[m.name]
-		if t == nil || len(t.heldOnSource) == 0 {
-			continue
-		}
-		// The reverse direction neither copies the held values back, nor halts for them. The standby still keeps less.
-		scope := cmdline.Scope{Topics: m.sourceNames(), Route: r.cfg.routeName}
-		message := fmt.Sprintf("target topic %s deletes records earlier than its source, where a change of %s was held at the "+
-			"cutover; give both topics the intended value, or apply that change with `causeway sync apply TOPIC --route ROUTE`",
-			m.name, human.And(t.heldOnSource))
-		notes = append(notes, status.ConfigDiffers.Of(status.ScopeTopic, m.sources[0].Source, scope.Complete(message)))
-	}
-	return notes
-}
-
 // syncedTopics returns Forecast.Synced.
 func (s *Syncer) syncedTopics(now *snapshot) map[string]bool {
 	synced := map[string]bool{}

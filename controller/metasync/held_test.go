@@ -167,18 +167,22 @@ func TestCutoverLeavesADueChangeHeld(t *testing.T) {
 	}
 }
 
-func TestFailbackDoesNotCopyTheValuesOfAHold(t *testing.T) {
+func TestOldSourceKeepsWhatTheActiveClusterKeepsAfterAHold(t *testing.T) {
 	t.Parallel()
-	for _, change := range []string{"retention.ms=5", "cleanup.policy=compact"} {
+	for change, kept := range map[string]string{
+		"retention.ms=5":         "cleanup.policy=delete retention.ms=9000",
+		"cleanup.policy=compact": "cleanup.policy=delete retention.ms=-1",
+	} {
 		f := newHeldFixture(t, "retention.ms=9000")
 		f.alterSource(change)
-		f.requireAfter(0, "cleanup.policy=delete")
+		f.requireAfter(0, kept)
 
 		reverse := f.failBack(enabled())
 		reverse.Lead(t.Context())
 		require.NoError(t, reverse.sync())
-		require.Subset(t, reverse.targetConfigs(), pairs("retention.ms=9000 "+change))
-		require.Equal(t, []status.Code{status.ConfigDiffers}, codesOf(reverse.Conditions()), "the standby keeps less")
+		require.Subset(t, reverse.targetConfigs(), pairs(kept))
+		require.Subset(t, f.targetConfigs(), pairs(kept))
+		require.Empty(t, reverse.Conditions())
 
 		originals, err := topicconfig.Originals(reverse.store).Load(t.Context())
 		require.NoError(t, err)

@@ -18,12 +18,15 @@ func (t *topicConfigs) original(policy topicconfig.Policy, changes []Change) top
 		}
 	}
 	settings := policy.Settings(t.record.Original, t.sourceConfigs, t.target.Configs, t.overrides, planned)
-	// A held value of the source may be a mistake, so a failback must not create the topic with it.
-	for key, setting := range settings {
-		if policy.Enabled && t.held[key] != "" && policy.Overrides[key] == "" {
-			setting.Own = ""
-			settings[key] = setting
+	// The source's value of a held change may be a mistake. After a cutover, the reverse direction therefore syncs the value
+	// of this topic like any other, so that the old source keeps what the active cluster keeps.
+	for key := range t.held {
+		if policy.Enabled && policy.Overrides[key] == "" {
+			delete(settings, key)
 		}
+	}
+	if len(settings) == 0 {
+		settings = nil // as in a record that was read from the store
 	}
 	return topicconfig.Original{Replicas: t.sourceReplicas, Configs: settings}
 }

@@ -253,7 +253,7 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err
 		next.counts, next.warnings = s.reportChanges(kind, s.recreated.withoutRepeated(changes), next.warnings)
 	}
 	if configs, planned := r.(*configRound); planned {
-		next.notes = configs.notes()
+		next.notes = heldNotes(configs.changes)
 	}
 	if ctx.Err() != nil { // the term has ended, or a failover no longer waits
 		return changes, err

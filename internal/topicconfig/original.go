@@ -18,7 +18,7 @@ type Original struct {
 
 // Setting is one config of an Original.
 type Setting struct {
-	// Own is the value on the source topic. It is empty if it is unknown, or if config sync holds it.
+	// Own is the value on the source topic. It is empty if it is unknown.
 	Own string `json:"own,omitempty"`
 	// Standby has the value on the target topic, and the value that config sync is about to set there.
 	Standby []string `json:"standby,omitempty"`
@@ -26,18 +26,6 @@ type Setting struct {
 
 func (s Setting) onStandby(key, value string) bool {
 	return slices.ContainsFunc(s.Standby, func(standby string) bool { return SameValue(key, standby, value) })
-}
-
-// StillHeld returns the sorted configs whose change the forward direction has held, and in which the former source topic still
-// deletes earlier. The arguments are the effective configs of the reverse direction's topics.
-func (o Original) StillHeld(source, target map[string]string) []string {
-	changes := map[string]string{}
-	for key, setting := range o.Configs {
-		if setting.Own == "" && setting.onStandby(key, source[key]) && LimitsRetention(key) && target[key] != "" {
-			changes[key] = target[key]
-		}
-	}
-	return Destructive(source, changes)
 }
 
 // Originals returns the table in which a reverse direction has its copies of Record.Original. Its keys are the names of

@@ -19,7 +19,7 @@ type Record struct {
 	Creating []string `json:"creating,omitempty"`
 	// Created is the ID of the target topic that the route created. A recreated topic has another ID.
 	Created route.TopicID `json:"created,omitzero"`
-	// Sources are the IDs of the source topics whose configs the target topic has last had, by name.
+	// Sources are the IDs of the source topics whose configs the target topic follows, by name.
 	Sources map[string]route.TopicID `json:"sources,omitempty"`
 	// Withheld has the values of Policy.Remaining that the target topic lacks, so that a failover needs no source.
 	Withheld map[string]string `json:"withheld,omitempty"`

@@ -95,10 +95,24 @@ func TestOperatorAppliesAChangeThatACutoverHasLeftHeld(t *testing.T) {
 				require.Contains(t, string(shown), "0 of 3 records")
 				require.NoError(t, w.b.checkConfigs("orders", day))
 				require.NoError(t, w.a.checkConfigs("orders", day))
-				p.awaitCondition(status.ConfigDiffers, false)
+				p.awaitCondition(status.ConfigConflict, false)
 			})
 		})
 	}
+}
+
+func TestOldSourceMustKeepWhatTheActiveClusterKeeps(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		p := w.runWithShorterRetention("", func(*process) {})
+		p.promoteAndReverse()
+		command := "--bootstrap-server " + w.a.address + " --alter --topic orders --add-config '" + week + "'"
+		testkit.AwaitTrue(t, func() bool { return strings.Contains(p.command("status").Stdout, command) }, command)
+		require.NotContains(t, p.command("status").Stdout, "sync apply")
+
+		w.a.alter("orders", "retention.ms", "604800000")
+		testkit.AwaitTrue(t, func() bool { return !strings.Contains(p.command("status").Stdout, "config_") })
+		require.NoError(t, w.b.checkConfigs("orders", week))
+	})
 }
 
 func TestChangedCleanupPolicyIsOnlyANote(t *testing.T) {
