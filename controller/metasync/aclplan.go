@@ -100,17 +100,18 @@ type aclPlanner struct {
 	planned  map[string]bool        // the names of topics
 	// former has the other target topics that the route has mirrored. Their clients may have moved to the target, so the
 	// plan must not change who has access to them.
-	former []string
-	moved  principals // the clients of those topics
+	former   []string
+	moved    principals // the clients of those topics
+	promoted principals // those of them whose topic a cutover has released
 }
 
 // principals is a set of principals, which may include admin.AnyPrincipal.
 type principals map[string]bool
 
-// add adds the principals of the ALLOW ACLs, except for the mirror's own principal.
+// add adds the clients of a topic with the given ACLs.
 func (set principals) add(acls []admin.Binding, mirror string) {
 	for _, b := range acls {
-		if !b.Deny && b.Principal != mirror {
+		if makesClient(b, mirror) {
 			set[b.Principal] = true
 		}
 	}
@@ -119,6 +120,11 @@ func (set principals) add(acls []admin.Binding, mirror string) {
 // overlaps reports whether an ACL for a principal applies to a principal of the set.
 func (set principals) overlaps(principal string) bool {
 	return set[principal] || set[admin.AnyPrincipal] || principal == admin.AnyPrincipal && len(set) > 0
+}
+
+// names is like overlaps, except that admin.AnyPrincipal in the set stands for no particular principal.
+func (set principals) names(principal string) bool {
+	return set[principal] || principal == admin.AnyPrincipal && len(set) > 0
 }
 
 // planACLs returns the ACLs to create and to delete, and those that are skipped. It omits the Withheld ones, which only
@@ -132,6 +138,7 @@ func planACLs(in *aclInput) []Change {
 		prefixed: map[admin.Binding]bool{},
 		planned:  map[string]bool{},
 		moved:    principals{},
+		promoted: principals{},
 	}
 	planner.index()
 	var changes []Change
@@ -207,6 +214,9 @@ func (p *aclPlanner) index() {
 		if released || !p.releasing() {
 			p.moved.add(target.On(kmsg.ACLResourceTypeTopic, name), p.principal)
 		}
+		if released {
+			p.promoted.add(target.On(kmsg.ACLResourceTypeTopic, name), p.principal)
+		}
 	}
 }
 
@@ -229,11 +239,18 @@ func (p *aclPlanner) isReleasedPrefix(b admin.Binding) bool {
 
 // frozen reports whether the source no longer decides on a client ACL, because its principal has moved to the target. The
 // principal identifies the moved groups: a group's name may be unknown, and one prefixed ACL can serve many groups.
+//
+// An ALLOW stays if its principal may have moved. A DENY is frozen only if the principal is known to have moved: a cutover
+// has released a topic whose ACLs name that principal.
 func (p *aclPlanner) frozen(b admin.Binding) bool {
 	if isDirectionTag(b) {
 		return p.releasing()
 	}
-	return p.moved.overlaps(b.Principal) || p.releasing() && !p.clients.overlaps(b.Principal)
+	moved := p.moved.overlaps(b.Principal)
+	if b.Deny {
+		moved = p.promoted.names(b.Principal)
+	}
+	return moved || p.releasing() && !p.clients.overlaps(b.Principal)
 }
 
 // reversed reports whether the source has ACLs that were copied from the target. Copying them back would restore every
@@ -317,7 +334,7 @@ func (p *aclPlanner) locksOut(b admin.Binding) bool {
 }
 
 func (p *aclPlanner) locksOutMoved(b admin.Binding) bool {
-	return b.Deny && isClientACL(b) && !isDirectionTag(b) && p.moved.overlaps(b.Principal) && !p.present[b]
+	return b.Deny && isClientACL(b) && !isDirectionTag(b) && p.promoted.names(b.Principal) && !p.present[b]
 }
 
 // unsupported reports whether the target cannot apply an ACL. A prefixed topic ACL becomes literal ACLs instead.
@@ -465,7 +482,9 @@ func (p *aclPlanner) staysPrefixed(acl admin.Binding) bool {
 func (p *aclPlanner) deletions() (changes []Change) {
 	var frozenAllows []admin.Binding
 	for b := range p.owned {
-		if isClientACL(b) && !b.Deny && p.present[b] && p.frozen(b) {
+		// The source still decides on the exceptions of an ALLOW that it has, unless a cutover has moved the principal.
+		sourceDecides := p.stays(b) && !p.promoted.overlaps(b.Principal)
+		if isClientACL(b) && !b.Deny && p.present[b] && p.frozen(b) && !sourceDecides {
 			frozenAllows = append(frozenAllows, b)
 		}
 	}

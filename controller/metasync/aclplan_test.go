@@ -57,6 +57,17 @@ func TestACLPlan(t *testing.T) {
 		in.topics[0].sources = append(in.topics[0].sources, Topic{Source: "secret"})
 		in.origins["a.orders"] = []string{"orders", "secret"}
 	}
+	remove := func(in *aclInput) { in.topics = in.topics[1:] }
+	promote := func(in *aclInput) {
+		remove(in)
+		in.released = map[string]bool{"a.orders": true}
+	}
+	secondWave := func(in *aclInput) {
+		promote(in)
+		in.topics[0].sources[0].Promoted = true
+		in.clients = principals{"User:u": true}
+	}
+	const reader, readerCopy = "allow u read topic orders2; ", "allow u read topic a.orders2; allow u read group g; "
 	for name, tc := range map[string]struct {
 		source, owned, foreign, want string
 		change                       func(*aclInput)
@@ -161,6 +172,27 @@ func TestACLPlan(t *testing.T) {
 		"a new prefixed ACL does not reach a topic that is no longer mirrored": {
 			source: "allow u read topic ord+; deny v read topic *", change: func(in *aclInput) { in.topics = in.topics[1:] },
 			want: "pending create allow u read topic a.orders2; pending create deny v read topic a.orders2",
+		},
+		"a client of a removed topic keeps its ALLOW ACLs, and gets a new DENY": {
+			source: reader + "deny u read group g", owned: readerCopy + "allow u read topic a.orders", change: remove,
+			want: "pending create deny u read group g",
+		},
+		"a client of a removed topic loses a DENY only if the source has the ALLOW that it restricts": {
+			source: reader + "allow u read group g", change: remove,
+			owned: readerCopy + "allow u read topic a.orders; deny u read group g; allow u read group h; deny u read group h",
+			want:  "pending delete deny u read group g",
+		},
+		"a promoted topic that all principals may describe does not stop a revocation": {
+			source: reader, owned: readerCopy + "allow * describe topic a.orders", change: promote,
+			want: "pending delete allow u read group g",
+		},
+		"a promoted topic that all principals may read does not stop a DENY": {
+			source: reader + "deny u read group g", owned: readerCopy + "allow * read topic a.orders", change: promote,
+			want: "pending create deny u read group g",
+		},
+		"a promoted topic that all principals may read does not stop a DENY in a later cutover": {
+			source: reader + "deny u read group g", owned: readerCopy + "allow * read topic a.orders", change: secondWave,
+			want: "pending create deny u read group g",
 		},
 		"an ACL of the target's owner makes a copy unnecessary": {
 			source: "allow u all topic orders", foreign: "allow u all topic a.+", owned: "allow u read topic a.orders",

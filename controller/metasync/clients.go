@@ -20,18 +20,26 @@ type Clients struct {
 	allWrite bool                       // all principals may write to a topic
 }
 
-// Add adds the principals of a source topic's ACLs, except for the mirror's own. Many clusters let all principals describe
-// all topics, which does not make them clients.
+// makesClient reports whether a topic ACL makes its principal a client. The mirror's own principal is none. Many clusters
+// let all principals describe all topics, which does not make them clients.
+func makesClient(b admin.Binding, mirror string) bool {
+	if b.Deny || b.Principal == mirror {
+		return false
+	}
+	return b.Principal != admin.AnyPrincipal || concerns(b, reads) || concerns(b, writes)
+}
+
+// Add adds the clients of a source topic with the given ACLs.
 func (c *Clients) Add(acls []admin.Binding, topic, mirror string) {
 	if c.topicsOf == nil {
 		c.topicsOf = map[string]map[string]bool{}
 		c.allRead = map[string]bool{}
 	}
 	for _, b := range acls {
-		forAll := b.Principal == admin.AnyPrincipal
-		if b.Deny || b.Principal == mirror || forAll && !concerns(b, reads) && !concerns(b, writes) {
+		if !makesClient(b, mirror) {
 			continue
 		}
+		forAll := b.Principal == admin.AnyPrincipal
 		if c.topicsOf[b.Principal] == nil {
 			c.topicsOf[b.Principal] = map[string]bool{}
 		}

@@ -28,7 +28,8 @@
 //     topic is promoted. Release grants only what the source granted when it was last read.
 //   - An ALLOW is never copied or stored without the DENY ACLs that restrict it. An ACL that the target would ignore, such as
 //     one for a subnet before Kafka 4.4, is not copied, and does not count if the target has it.
-//   - After Release, the source has no influence on the topic's configs and ACLs, or on the client ACLs of its clients.
+//   - After Release, the source has no influence on the topic's configs and ACLs, or on the client ACLs of the principals
+//     that those ACLs name.
 //   - Release creates a prefixed ACL only if it gives no new access to a topic that is not promoted, or that a
 //     route may discover.
 //   - A round trip without other changes leaves the ACLs of both clusters as they were, unless the standby had a DENY

@@ -213,6 +213,13 @@ func (w *world) authorizes(side int, all []admin.Binding, a access) bool {
 	return w.has(side, all, false, a) && !w.has(side, all, true, a)
 }
 
+// namesUser reports whether an ALLOW on a topic names a user.
+func (w *world) namesUser(side int, all []admin.Binding, topic, user string) bool {
+	return slices.ContainsFunc(all, func(b admin.Binding) bool {
+		return !b.Deny && b.Principal == user && b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(w.prefix[side]+topic)
+	})
+}
+
 // userDecides reports whether a user has created an ACL for a request. ACL sync never deletes such an ACL.
 func (w *world) userDecides(side int, deny bool, a access) bool {
 	return w.has(side, slices.DeleteFunc(slices.Collect(maps.Keys(w.byUser[side])), func(b admin.Binding) bool { return !w.byUser[side][b] }), deny, a)
@@ -231,7 +238,13 @@ func (w *world) unaffected(from int) func() {
 	to := 1 - from
 	source, before := w.acls(from), w.acls(to)
 	active := topicAccesses(w.where(func(m *modelTopic) bool { return m.active == to })...)
-	groups := w.clientAccesses(to, before, w.where(func(m *modelTopic) bool { return m.active == to && m.released }))
+	released := w.where(func(m *modelTopic) bool { return m.active == to && m.released })
+	groups := w.clientAccesses(to, before, released)
+	// A topic that is open to all does not show that a principal has moved, so a DENY of the source still applies to it.
+	groups = slices.DeleteFunc(groups, func(a access) bool {
+		named := slices.ContainsFunc(released, func(topic string) bool { return w.namesUser(to, before, topic, a.user) })
+		return !named && w.has(from, slices.Concat(source, w.seen[from]), true, a)
+	})
 	return func() {
 		after := w.acls(to)
 		require.Equal(w.t, source, w.acls(from))
@@ -372,10 +385,7 @@ func (w *world) checkReleased(from int, name string, released Released, target [
 	}
 	// A topic that all principals may write to does not make them clients, so their producer ACLs are not copied.
 	unnamed := func(a access) bool {
-		names := func(b admin.Binding) bool {
-			return !b.Deny && b.Principal == a.user && b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(w.prefix[from]+name)
-		}
-		return slices.Contains(producerAccesses(), a) && !slices.ContainsFunc(expected, names)
+		return slices.Contains(producerAccesses(), a) && !w.namesUser(from, expected, name, a.user)
 	}
 	writable := false
 	for _, a := range slices.Concat(topicAccesses(name), w.clientAccesses(from, expected, []string{name})) {

@@ -128,8 +128,8 @@ func (r *releaseRound) applyOnce(ctx context.Context) error {
 	if err := r.applyChanges(ctx); err != nil || len(r.unfinished) > 0 {
 		return err
 	}
-	err := table.Update(ctx, topics, func(topic string, _ release, _ bool) (release, bool) {
-		return release{Cutover: r.rows[topic].Cutover, At: r.rows[topic].At}, true
+	err := table.Update(ctx, topics, func(topic string, _ appliedRelease, _ bool) (appliedRelease, bool) {
+		return appliedRelease{Cutover: r.rows[topic].Cutover}, true
 	})
 	if err != nil {
 		return fmt.Errorf("store that the release is complete: %w", err)

@@ -23,7 +23,7 @@ type OwnerGrant struct {
 }
 
 // ownerGrants returns the grants that correspond to some ACLs of the source. For a topic that is mirrored back, every ACL
-// of the target counts: the forward direction has copied them all, and the revocation may be older than the failback.
+// of the target counts: the revocation may be older than the failback, and a newer ACL would also add access at the move back.
 func (r *aclRound) ownerGrants(originals []admin.Binding) (grants []OwnerGrant) {
 	source := admin.NewBindingIndex(originals)
 	foreign := r.in.foreign()

@@ -16,7 +16,7 @@ import (
 
 // span is a row of spanTable.
 type span struct {
-	Since time.Time `json:"since,omitzero"` // only version 0.1.0 sets it
+	Since time.Time `json:"since,omitzero"` // never read; the rows of version 0.1.0 have it
 	// Until is not zero if the source has deleted the ACL. Such a row never grants access. It stays for as long as an ACL of
 	// the target's owner gives the same access (revoked.go).
 	Until time.Time `json:"until,omitzero"`
@@ -37,6 +37,11 @@ type release struct {
 	Own     ownACLs   `json:"own,omitempty"`
 }
 
+// appliedRelease is a row of appliedTable.
+type appliedRelease struct {
+	Cutover string `json:"cutover"`
+}
+
 // The tables. docs/development/formats.md describes them.
 func spanTable(store offsets.DocumentStore) offsets.Table[span] {
 	return offsets.Table[span]{Store: store, Name: "source-acls"}
@@ -47,8 +52,8 @@ func releaseTable(store offsets.DocumentStore) offsets.Table[release] {
 }
 
 // appliedTable has the last release of each target topic whose ACL changes have all been applied.
-func appliedTable(store offsets.DocumentStore) offsets.Table[release] {
-	return offsets.Table[release]{Store: store, Name: "applied-releases"}
+func appliedTable(store offsets.DocumentStore) offsets.Table[appliedRelease] {
+	return offsets.Table[appliedRelease]{Store: store, Name: "applied-releases"}
 }
 
 // forwardTable is a copy of the releaseTable of Deps.Forward, which is stored on the source.

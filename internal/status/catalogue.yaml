@@ -1358,10 +1358,10 @@
 - code: revoked_access_remains
   condition: acl_not_on_target
   severity: info
-  summary: "{target} still allows access that {source} does not allow any more"
+  summary: "{target} allows access to mirrored topics that {source} does not allow"
   remedy: >-
-    Causeway has not created these ACLs on {target}, so it does not delete them. Delete them with `kafka-acls.sh`. If the
-    access is intended, grant it on {source} too, or add the ACLs to `route.readiness.ignore`.
+    If the access is intended, grant it on {source} too, or add the ACLs to `route.readiness.ignore`. If it was revoked,
+    delete the ACLs on {target} with `kafka-acls.sh`. Causeway has not created them, so it does not delete them.
   ignorable: true
 - code: acl_deleted_repeatedly
   condition: acl_not_on_target

@@ -33,7 +33,7 @@ var storedTypes = map[string][]string{
 	"controller/gaps":         {"progress"},
 	"controller/gateways":     {"Record", "Switch"},
 	"controller/keys":         {"result"},
-	"controller/metasync":     {"span", "release"},
+	"controller/metasync":     {"span", "release", "appliedRelease"},
 	"controller/monitor":      {"storedPoint"},
 	"controller/schemasync":   {"storedState", "wholeImport"},
 	"controller/topicstate":   {"Record"},
