@@ -86,6 +86,20 @@ func TestPartitionsWithABacklogShareTheRequests(t *testing.T) {
 	require.Equal(t, smallBatchBytes, smallBytes(200))
 }
 
+// Old records have one batch in flight, so a distant target would otherwise get one source batch per round trip.
+func TestBacklogOfOldRecordsIsMerged(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), Plan{Merge: 512 << 10, IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r.after(lateWriteWindow)
+	r.respond(fresh)
+	r.feed(4, singles(0, 4, 40<<10)...)
+	require.Equal(t, [][]int{{0, 1, 2, 3}}, r.sendAll())
+	require.Zero(t, r.lane.stream.backlogs.Load())
+
+	require.Equal(t, smallUnpipelinedBytes/8, unpipelinedSmallBytes(time.Millisecond, 8), "a near target gets large batches raw")
+	require.Equal(t, 64<<10, unpipelinedSmallBytes(100*time.Millisecond, 32))
+}
+
 func TestMergedBatchKeepsTimestampsAndCompression(t *testing.T) {
 	t.Parallel()
 	for want, noZstd := range map[batch.Codec]bool{batch.Zstd: false, batch.Lz4: true} {

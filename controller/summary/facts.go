@@ -105,7 +105,8 @@ func groupTotals(count int, groups []cutover.Group) *status.GroupTotals {
 }
 
 // addGroups says whether the consumer groups can resume, and what they skip and repeat. totals is nil if that is unknown.
-func addGroups(s *status.Summary, totals *status.GroupTotals, problems []problem) {
+// sourceLost is true if the totals come from the last sync, and the source may have later commits.
+func addGroups(s *status.Summary, totals *status.GroupTotals, problems []problem, sourceLost bool) {
 	if totals == nil {
 		add(s, factGroups, "unknown")
 		return
@@ -144,13 +145,18 @@ func addGroups(s *status.Summary, totals *status.GroupTotals, problems []problem
 	if slices.ContainsFunc(problems, func(p problem) bool { return p.Code == status.GroupReadsOtherTopics }) {
 		none = "In the mirrored topics, n" + none[1:] // the totals omit the other topics
 	}
+	later := ""
+	if sourceLost {
+		later = "Commits after the last sync are unknown."
+	}
 	if totals.Skipping.Groups == 0 && totals.Repeating.Groups == 0 {
-		add(s, factGroups, text+".", none+" skips or repeats a record.")
+		add(s, factGroups, text+".", none+" skips or repeats a record.", later)
 		return
 	}
 	add(s, factGroups, text+".",
 		cmp.Or(amount(&totals.Skipping, "skip"), none+" skips a record."),
-		cmp.Or(amount(&totals.Repeating, "repeat"), none+" repeats a record."))
+		cmp.Or(amount(&totals.Repeating, "repeat"), none+" repeats a record."),
+		later)
 }
 
 const maxName = 60

@@ -47,7 +47,7 @@ func (c *Context) addResults(s *status.Summary, plan *cutover.Plan, problems []p
 		if plan.Totals.Groups >= 0 {
 			totals = groupTotals(plan.Totals.Groups, plan.Groups)
 		}
-		addGroups(s, totals, problems)
+		addGroups(s, totals, problems, plan.Kind == cutover.Failover)
 		addStayingGroups(s, plan)
 	}
 	if len(plan.Gateways) > 0 {

@@ -76,7 +76,7 @@ func OfRoute(verdict *status.Route, c Context) *status.Summary {
 	}
 	add(s, factTopics, topicsOf(verdict))
 	if assessed && verdict.Topics > 0 {
-		addGroups(s, verdict.Groups, problems)
+		addGroups(s, verdict.Groups, problems, down)
 	}
 	addOffsets(s, &verdict.Totals)
 	c.setExceptions(s, problems)
@@ -238,7 +238,7 @@ func OfReadiness(readiness *cutover.Readiness, c Context) *status.Summary {
 		c.addBehind(s, status.FurthestBehind(readiness.Totals.RecoveryPoint, slices.Sorted(maps.Keys(points)), points))
 	}
 	add(s, factTopics, topicCount(readiness.Totals.Topics, readiness.Totals.Partitions))
-	addGroups(s, groupTotals(readiness.Totals.Groups, readiness.Groups), problems)
+	addGroups(s, groupTotals(readiness.Totals.Groups, readiness.Groups), problems, down)
 	c.setExceptions(s, problems)
 
 	failover := c.command(cutover.Options{Kind: cutover.Failover, To: c.Target}, nil)

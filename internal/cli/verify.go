@@ -284,6 +284,9 @@ func (v *verifyCommand) addDirection(
 		if cfg.Reversed {
 			topic = one.TargetTopic
 		}
+		if one.FailedBack {
+			cfg.FailedBack = append(cfg.FailedBack, topic)
+		}
 		if !one.FailedBack {
 			ends := map[int32]route.Offset{}
 			for _, p := range one.Partitions {

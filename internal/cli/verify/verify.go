@@ -57,6 +57,8 @@ type Config struct {
 	Reversed bool
 	// Promotions has the topics of the running mirror, and replaces Reversed for them. Its keys are the source topics of File.
 	Promotions map[string]Promotion
+	// FailedBack lists the source topics of File that have been mirrored in both directions.
+	FailedBack []string
 	// Deleted lists the source topics of File that were deleted on their active cluster. Their copies are not compared.
 	Deleted []string
 	// Originals has the standby settings of the topics that were failed back. Its keys are the target topics of File.
@@ -271,7 +273,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 // compareAll compares several partitions at a time. If a partition differs, only the comparisons of later partitions
 // are canceled. The earlier ones are read to their end, so that the reported difference does not depend on timing.
 // An error cancels all comparisons, because Run can restart only within restartWindow.
-func (*verification) compareAll(ctx context.Context, source, target *side, pairs []pair, found Result) (Result, error) {
+func (v *verification) compareAll(ctx context.Context, source, target *side, pairs []pair, found Result) (Result, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentPartitions)
 	outcomes := make([]outcome, len(pairs))
@@ -307,6 +309,9 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 		found.Unchecked += out.unchecked
 		found.Tables += out.tables
 		found.shifted = cmp.Or(found.shifted, out.shifted)
+		if out.difference != "" && pairs[i].filter != nil && slices.Contains(v.FailedBack, pairs[i].source.Topic) {
+			return found, fmt.Errorf("%s: %s", pairs[i].otherExplanations()[0], out.difference)
+		}
 		if out.difference != "" {
 			found.Difference = out.difference
 			found.Warnings = append(found.Warnings, pairs[i].otherExplanations()...)
