@@ -68,7 +68,11 @@ func randomFacts(r *rand.Rand) *Facts {
 		code, since := pick(r, Catalogue()).Code, now.Add(-time.Duration(r.IntN(600))*time.Second)
 		report := f.Reports[pick(r, slices.Sorted(maps.Keys(f.Reports)))]
 		reported, expected := report.Partitions[r.IntN(len(topics))], &f.Expected[r.IntN(len(f.Expected))]
-		switch _, o := f.pickObservation(r); r.IntN(8) {
+		_, o := f.pickObservation(r)
+		if code == DiscoveryFailed || code == TopicsUnknown { // no other observation has these reasons
+			o = &f.Topics
+		}
+		switch r.IntN(8) {
 		case 0:
 			o.Conditions = append(o.Conditions, code.OfRoute("").From(since))
 		case 1:
