@@ -313,13 +313,7 @@ func (r *round) track(name string) bool {
 		r.restore(name, group, err != nil && len(group.commits) == 0)
 	}
 
-	// The offsets in promoted topics stay in memory, because a repair may need them after the source is gone.
-	var promoted, remembered bool
-	for p, c := range group.commits {
-		removed := c.deletion != nil && c.deletion.record.removes && len(r.target.offsets[name].Offsets) == 0
-		promoted = promoted || r.cutovers.Promoted[p.Topic]
-		remembered = remembered || !removed && !r.ignores(name, p.Topic) && (err != nil || r.cutovers.Promoted[p.Topic])
-	}
+	promoted, remembered := r.keptCommits(name, group, err)
 	group.orphans = r.orphans(name, group)
 	remembered = remembered || r.hasPendingRemoval(name, group)
 
@@ -332,6 +326,17 @@ func (r *round) track(name string) bool {
 	}
 	r.term.groups[name] = group
 	return tracked
+}
+
+// keptCommits reports whether a group has offsets in promoted topics, and whether it has offsets that the round handles
+// without the source. The offsets in promoted topics stay in memory, because a repair may need them after the source is gone.
+func (r *round) keptCommits(name string, group *memory, readErr error) (promoted, remembered bool) {
+	for p, c := range group.commits {
+		removed := c.deletion != nil && c.deletion.record.removes && len(r.target.offsets[name].Offsets) == 0
+		promoted = promoted || r.cutovers.Promoted[p.Topic]
+		remembered = remembered || !removed && !r.ignores(name, p.Topic) && (readErr != nil || r.cutovers.Promoted[p.Topic])
+	}
+	return promoted, remembered
 }
 
 // restore recovers the source offsets that the memory of a group lacks from the sync records on the target. Unless all

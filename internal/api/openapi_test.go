@@ -189,7 +189,7 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		deps.Gaps = fakeCutovers(admin)
 		deps.Gateways = fakeCutovers(admin)
 		if !errors.Is(admin.err, route.ErrExists) {
-			deps.SyncPlanner = fakeSyncPlanner{err: admin.err}
+			deps.SyncPlanner = fakeSyncPlanner(admin)
 		}
 	} else {
 		deps.Worker = fakeWorker{commits: new(0), mirror: h.mirror}

@@ -11,7 +11,7 @@ type fakeSyncPlanner struct{ err error }
 
 func (f fakeSyncPlanner) ApplyHeld(context.Context, metasync.ApplyRequest) (metasync.HeldTopics, error) {
 	change := metasync.Change{Kind: metasync.Configs, Action: metasync.Set, Topic: "orders", Name: "retention.ms", Status: metasync.Applied}
-	topic := metasync.HeldTopic{Topic: "orders", Changes: []metasync.Change{change}, Deletion: metasync.Deletion{Effects: []string{}}}
+	topic := metasync.HeldTopic{Topic: "orders", Changes: []metasync.Change{change}, Effects: []string{}}
 	return metasync.HeldTopics{Topics: []metasync.HeldTopic{topic}, Unknown: []string{}}, f.err
 }
 

@@ -80,12 +80,12 @@ func TestOperatorAppliesAChangeThatACutoverHasLeftHeld(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, w *world) {
 				p := w.runWithShorterRetention("", func(*process) {})
-				var remedies string
+				var remedies strings.Builder
 				for _, warning := range move(p).Warnings {
 					require.NotEqual(t, status.ConfigDiffers, warning.Code)
-					remedies += warning.Remedy
+					remedies.WriteString(warning.Remedy)
 				}
-				require.Contains(t, remedies, "`causeway sync apply orders")
+				require.Contains(t, remedies.String(), "`causeway sync apply orders")
 
 				require.NotZero(t, p.command("sync", "apply", "orders").Code, "the command needs a confirmation")
 				require.NotZero(t, p.command("sync", "apply", "orders", "nosuch", "--yes").Code)
