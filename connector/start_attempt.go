@@ -97,7 +97,7 @@ func (a *startAttempt) run(ctx context.Context) error {
 	}
 	_ = group.Wait() // the goroutines return their errors in errs
 
-	var failed []*partition // the target may answer, but reject the writes to the state
+	var failed []*partition // the target may respond, but reject the writes to the state
 	for i, name := range a.names() {
 		if errs[i] != nil {
 			failed = append(failed, a.topics[name].parts...)

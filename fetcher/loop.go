@@ -54,7 +54,7 @@ type loop struct {
 	batchBytes int64
 
 	lastData time.Time // time of the last response with data for any partition
-	hadRoom  bool      // the last response was neither half full nor throttled
+	hadSpace bool      // the last response was neither half full nor throttled
 	progress progress  // of the last response
 
 	aborted     wire.Aborted
@@ -428,7 +428,7 @@ func (l *loop) fetch(ctx context.Context) {
 	if l.awaitsSlowRead() {
 		wait = l.f.cfg.SlowWait
 	}
-	l.hadRoom = false
+	l.hadSpace = false
 	maxBytes, err := l.f.deps.Pool.Budget().ReserveUpTo(ctx, maxBytes, l.batchBytes)
 	if err != nil {
 		return // ctx has ended
@@ -455,7 +455,7 @@ func (l *loop) fetch(ctx context.Context) {
 	l.handleResponse(ctx, resp, s)
 
 	halfFull := s != nil && int64(len(s.Bytes())) >= maxBytes/2
-	l.hadRoom = resp.ErrorCode == 0 && resp.ThrottleMillis == 0 && !halfFull
+	l.hadSpace = resp.ErrorCode == 0 && resp.ThrottleMillis == 0 && !halfFull
 	if l.isSlow() && !l.progress.data {
 		l.retrySlowReads(ctx)
 	}

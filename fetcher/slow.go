@@ -15,8 +15,8 @@ import (
 
 func (l *loop) isSlow() bool { return l == l.fetcher.slow }
 
-// passedOver reports whether the last response had no records at the partition's position, although it had room for them.
-func (l *loop) passedOver(s *slot) bool { return l.hadRoom && s.listed && s.sent.at == s.want.at }
+// passedOver reports whether the last response had no records at the partition's position, although it had space for them.
+func (l *loop) passedOver(s *slot) bool { return l.hadSpace && s.listed && s.sent.at == s.want.at }
 
 // awaitsSlowRead reports whether the next request needs Config.SlowWait. Without a lagging partition, a long poll would only
 // delay the next partition that moves to the slow loop.

@@ -151,7 +151,7 @@ func (c *routeChecker) checkWayBack(_ context.Context, try *attempt) {
 // checkOtherFailovers is like checkWayBack, but also lists the other routes that have lost the same source.
 func (c *routeChecker) checkOtherFailovers(ctx context.Context, try *attempt) {
 	c.checkWayBack(ctx, try)
-	if try.observed != nil && try.observed.SourceAnswers() {
+	if try.observed != nil && try.observed.SourceResponds() {
 		return
 	}
 	for _, other := range c.topology.Others().SameSource {

@@ -155,7 +155,7 @@ func (r *Readiness) setForecast(observed *observe.Observation, synced *groupsync
 	forecast.setRecoveryPoints(promoted)
 	r.RecoveryPoints = forecast.RecoveryPoints
 	r.Totals.RecoveryPoint = forecast.recoveryPointOf(observed.Topics)
-	r.SourceReachable = observed.SourceAnswers()
+	r.SourceReachable = observed.SourceResponds()
 
 	r.GroupSync = synced != nil
 	r.Groups = []Group{}

@@ -119,7 +119,7 @@ func (r *retirer) remainingReaders(ctx context.Context, try *attempt) (found fin
 // checkWithoutOpposite decides whether topics that were failed back may be retired without the opposite direction. Only
 // that direction knows whether they have moved again, so the client must retry while it may just be electing a leader.
 func (r *retirer) checkWithoutOpposite(try *attempt, exists bool) error {
-	mayRespond := try.observed.SourceAnswers() && (exists || r.topology.Reverse().Unread)
+	mayRespond := try.observed.SourceResponds() && (exists || r.topology.Reverse().Unread)
 	if mayRespond && !try.accepts(status.ActiveClusterUnknown) {
 		return fmt.Errorf("%w: this process does not lead the direction from %s to %s; "+
 			"if this lasts and the clients use %[2]s, add `--accept %[4]s`",

@@ -134,7 +134,7 @@ type Deps struct {
 	Mirror         Mirror
 	// Cutovers is called at the start of each round. It may be nil.
 	Cutovers func(ctx context.Context) (Cutovers, error)
-	// WorkerReachesSource reports whether the source answers a worker, or rejects the leader's login, while the leader
+	// WorkerReachesSource reports whether the source responds to a worker, or rejects the leader's login, while the leader
 	// cannot read it. It may be nil.
 	WorkerReachesSource func() bool
 	// PurgeCopies is groups.Client.PurgeCopies for the target.

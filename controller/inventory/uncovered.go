@@ -159,7 +159,8 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 			continue
 		}
 		target.Configs = topicconfig.With(target.Configs, f.failover.Configs[t.Target])
-		if rules := policy.For(t.Source); f.failover.Synced[t.Target] { // config sync reports the changes that it holds
+		if f.failover.Synced[t.Target] { // config sync reports the changes that it holds
+			rules := policy.For(t.Source)
 			_, held := rules.Hold(target.Configs, rules.Changes(sources[t.Target], target))
 			maps.Copy(target.Configs, held)
 		}

@@ -20,7 +20,7 @@ import (
 // planConfigs holds every change that lets a target topic delete records earlier. A round applies the held changes of a topic
 // together, and only if all of the following is known:
 //
-//  1. The mirror has set the values that they replace. Otherwise somebody has chosen to keep more on the target.
+//  1. The mirror has set the values that they replace. Otherwise an operator has chosen to keep more on the target.
 //  2. The new values have lasted for Policy.DeletionDelay. Otherwise they may be a purge or a typing error.
 //  3. The topic has no record that the source never had. The source's configs say nothing about such a record.
 //

@@ -126,8 +126,8 @@ func (o *Observation) WithoutSource() *Observation {
 	return &next
 }
 
-// SourceAnswers reports whether the source is known to be alive, even if it could not be read.
-func (o *Observation) SourceAnswers() bool {
+// SourceResponds reports whether the source is known to be alive, even if it could not be read.
+func (o *Observation) SourceResponds() bool {
 	return o.Source.Err == nil || errclass.Rejected(o.Source.Err) || o.Status.SourceIsAlive()
 }
 

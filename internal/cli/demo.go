@@ -55,7 +55,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 	set := cmd.Flags()
 	set.StringVar(&listen, "listen", "127.0.0.1:8080", "`HOST:PORT` to serve the API, metrics and web UI on")
 	set.BoolVar(&noAuth, "auth-disabled", false,
-		"allow a --listen address that other hosts can reach; everybody there can then control the demo")
+		"allow a --listen address that other hosts can reach; any client there can then control the demo")
 	set.IntVar(&cfg.Rate, "rate", 150, "records that the applications write per second, in total")
 	set.DurationVar(&cfg.Duration, "for", 0,
 		"stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")

@@ -71,7 +71,7 @@ type ServerAuth struct {
 	// Whether reads need a token. If it is not set, they need one unless listen is a loopback address. Only true also
 	// protects /metrics. Health probes never need a token.
 	ProtectReads *bool `yaml:"protect_reads"`
-	// Start without a token on any address. Everybody who can reach the API can then export records and start a cutover.
+	// Start without a token on any address. Any client that can reach the API can then export records and start a cutover.
 	Disabled bool `yaml:"disabled"`
 }
 

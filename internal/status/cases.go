@@ -55,7 +55,7 @@ const (
 	CaseOffsetsLost    Case = "offsets_lost"     // a rebuild deletes committed offsets that have no other copy
 	CaseUnreadable     Case = "unreadable"       // a request has failed, so it is unknown whether the reason applies
 	CaseDenied         Case = "denied"           // the cluster denies or lacks a request, so waiting is useless
-	CaseRejected       Case = "rejected"         // the cluster answers, but rejects the mirror's login, certificate or request
+	CaseRejected       Case = "rejected"         // the cluster responds, but rejects the mirror's login, certificate or request
 )
 
 // The cases of consumer groups.

@@ -24,7 +24,7 @@ const (
 	WorkerUnresponsive      Code = "worker_unresponsive"
 )
 
-// Brokers that answer, but do not accept the mirror's login or certificate, or whose certificate the mirror does not accept.
+// Brokers that respond, but do not accept the mirror's login or certificate, or whose certificate the mirror does not accept.
 const (
 	TargetAuthenticationFailed       Code = "target_authentication_failed"
 	SourceAuthenticationFailed       Code = "source_authentication_failed"

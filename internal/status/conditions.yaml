@@ -14,7 +14,7 @@
         Restore the cluster or the connection; `causeway check` tests it. Do not restart the processes. No record is lost
         while the source retains it. For a long outage, see [Spill](../guides/production.md#spill-to-disk).
     - name: authentication_failed
-      summary: The brokers answer, but they reject the mirror's login or certificate, or the mirror rejects their certificate.
+      summary: The brokers respond, but they reject the mirror's login or certificate, or the mirror rejects their certificate.
       action: >-
         The cluster is alive, so do not fail over. Correct the password, token or certificate that the message names;
         `causeway check` tests it. The mirror reads a corrected file for its next connection, and resumes by itself. Restart it

@@ -241,7 +241,7 @@ func (f *Facts) sourceReachedBy(now time.Time) string {
 	}
 	outage := &f.Source.Conditions[i]
 
-	// If this process gets no answer, a worker whose login is rejected still shows that the source is alive.
+	// If this process gets no response, a worker whose login is rejected still shows that the source is alive.
 	noBetter := func(c Code) bool { return c == outage.Code || c == SourceUnreachable || c == SourceUnknown }
 	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
 		r := f.Reports[id]
@@ -253,7 +253,7 @@ func (f *Facts) sourceReachedBy(now time.Time) string {
 	return ""
 }
 
-// SourceIsAlive reports whether the source is known to answer although this process cannot read it.
+// SourceIsAlive reports whether the source is known to respond although this process cannot read it.
 func (s *Status) SourceIsAlive() bool { return s.SourceReachedBy != "" || s.SourceRejection != "" }
 
 // workerConditions returns the conditions of a worker's report. Those of the route are limited to that worker, unless the

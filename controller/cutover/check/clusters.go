@@ -47,7 +47,7 @@ func Reachable(observed *observe.Observation) (found finding.Set) {
 }
 
 // sourceRejection returns the error with which the source rejects the mirror, or "". The probes count too, because a read can
-// time out at the brokers that hang before it gets to the one that answers.
+// time out at the brokers that hang before it gets to the one that responds.
 func sourceRejection(observed *observe.Observation) string {
 	switch err := observed.Source.Err; {
 	case errclass.Rejected(err):

@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// SourceLost checks that the source does not answer and that a failover is possible, and lists the missing records.
+// SourceLost checks that the source does not respond and that a failover is possible, and lists the missing records.
 // It omits the other facts of the topics that the policy delays. See Failover for flushed.
 func SourceLost(observed *observe.Observation, policy finding.Policy, flushed bool) (found finding.Set) {
 	worker := observed.Status.SourceReachedBy

@@ -21,7 +21,7 @@ func (p *checker) checkAPI(ctx context.Context) {
 		p.add(result{Error, "server.listen (--listen)", s.Listen, config.MissingToken, config.MissingTokenFix})
 	case s.Auth.Disabled && !s.OnLoopback(ctx):
 		p.add(result{
-			Warning, "server.auth.disabled", "true", "the API serves everybody who can reach " + s.Listen,
+			Warning, "server.auth.disabled", "true", "the API serves any client that can reach " + s.Listen,
 			"set server.auth.token_file instead, unless a proxy or a firewall protects the API",
 		})
 	}

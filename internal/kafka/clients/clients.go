@@ -58,7 +58,7 @@ type Set struct {
 
 	probe       *wire.Client // reserved for Watch
 	unreachable status.Code  // the code of an outage, which depends on the role
-	rejecting   status.Code  // replaces it while the brokers answer, but reject the connections
+	rejecting   status.Code  // replaces it while the brokers respond, but reject the connections
 	mu          sync.Mutex
 	state       probeState
 }

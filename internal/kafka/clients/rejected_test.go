@@ -48,7 +48,7 @@ func listenTLS(t *testing.T, config *tls.Config) string {
 	})
 }
 
-func TestOnlyAnAnswerOfTheClusterIsARejection(t *testing.T) {
+func TestOnlyAResponseOfTheClusterIsARejection(t *testing.T) {
 	t.Parallel()
 	authority := certtest.NewAuthority(t, "ca")
 	served := []tls.Certificate{authority.Issue(t, "localhost").TLS()}
@@ -152,14 +152,14 @@ func TestHangingBrokersDoNotHideARejection(t *testing.T) {
 
 		require.True(t, rejectedWithin(time.Minute))
 		for range 3 {
-			require.True(t, rejectedWithin(time.Second), "the broker that has answered is tried first")
+			require.True(t, rejectedWithin(time.Second), "the broker that has responded is tried first")
 		}
 		allHang.Store(true)
 		require.False(t, rejectedWithin(time.Second))
 	})
 }
 
-func TestRejectionOutlastsABriefFailureWithoutAnAnswer(t *testing.T) {
+func TestRejectionOutlastsABriefFailureWithoutAResponse(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	var state probeState

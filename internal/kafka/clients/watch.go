@@ -34,7 +34,7 @@ type probeState struct {
 	rejected  time.Time // when a broker last rejected a probe since then; see errclass.Rejected
 }
 
-// fail records the error of a probe. A rejection is an answer, so it counts for unreachableAfter: a broker that rejects a
+// fail records the error of a probe. A rejection is a response, so it counts for unreachableAfter: a broker that rejects a
 // certificate closes the connection at once, and some probes get only the reset instead of the TLS alert.
 func (p *probeState) fail(err error, now time.Time) {
 	if errclass.Rejected(err) {

@@ -15,14 +15,14 @@ import (
 // ErrSecurityRequired means that a listener is there, but that the client lacks the TLS or SASL settings for it.
 var ErrSecurityRequired = errors.New("the listener requires TLS or SASL")
 
-// Rejected reports whether a broker has answered, and a login, a certificate or an ACL has kept the client from using it.
+// Rejected reports whether a broker has responded, and a login, a certificate or an ACL has kept the client from using it.
 // The cluster is then alive, and the fault is in the configuration. If err has the failures of several brokers, one such
-// answer is enough.
+// response is enough.
 //
-// A connection that is only accepted or closed is no answer, because a load balancer does that for a lost cluster too. Nor
+// A connection that is only accepted or closed is no response, because a load balancer does that for a lost cluster too. Nor
 // is any failure of a proxy.
 //
-// A login that fails in the client, for example without a token, also counts: the broker has answered SaslHandshake before.
+// A login that fails in the client, for example without a token, also counts: the broker has responded to SaslHandshake before.
 func Rejected(err error) bool {
 	if errors.Is(err, ErrLoginFailed) || errors.Is(err, ErrSecurityRequired) {
 		return true

@@ -211,7 +211,7 @@ func (c *Client) tryCandidates(
 			err = &requestError{peer: describePeer(c.cluster.Label(), b.ID, b.Addr), key: req.Key(), err: err}
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			// A broker that hangs must not hide that another one has answered.
+			// A broker that hangs must not hide that another one has responded.
 			if i := slices.IndexFunc(errs, errclass.Rejected); i >= 0 {
 				return nil, errs[i]
 			}
@@ -269,7 +269,7 @@ func (c *Client) setProbeTimeout(d time.Duration) {
 
 // candidates lists the brokers to try for a request that any broker can serve: connected brokers, other known brokers,
 // then the bootstrap addresses. It skips brokers with an overdue response. A broker that has rejected the latest connection
-// comes before the unconnected ones, so that each failed request shows whether that broker still answers.
+// comes before the unconnected ones, so that each failed request shows whether that broker still responds.
 func (c *Client) candidates() []Broker {
 	c.mu.Lock()
 	defer c.mu.Unlock()
