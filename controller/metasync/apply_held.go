@@ -84,7 +84,7 @@ func (s *Syncer) ApplyHeld(ctx context.Context, req ApplyRequest) (HeldTopics, e
 	if req.Confirmation != result.Confirmation {
 		return HeldTopics{}, &route.InvalidError{
 			Key: "confirmation", Value: req.Confirmation,
-			Reason: "must be that of a current dry run; the held changes are not the listed ones, so nothing was changed",
+			Reason: "must be that of a current response to dry_run, which lists what would be deleted; nothing was changed",
 		}
 	}
 	return result, r.applyConfirmed(ctx, result.Topics)

@@ -158,9 +158,16 @@ func (h consumerGroups) sync(ctx context.Context, input groupSyncInput) (groupsy
 		req.Force = input.group
 		req.Topics = input.topics
 	}
+	_, errBefore := h.get(ctx, input.group)
 	latest, err := h.syncer.SyncNow(ctx, req)
 	if err != nil {
 		return groupsync.Group{}, err
+	}
+
+	_, remains := latest.Group(input.group)
+	if errBefore == nil && !remains && latest.Error == "" {
+		result := groupsync.Result{State: groupsync.Skipped, Reason: "the group has no offsets left to sync on either cluster"}
+		return groupsync.Group{Group: input.group, Result: result, Topics: []string{}}, nil
 	}
 	return h.find(latest, input.group)
 }

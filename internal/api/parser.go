@@ -203,6 +203,8 @@ func decode(body io.Reader, into any) error {
 		return nil
 	case wrongType && wrong.Type.Kind() == reflect.String:
 		return invalidf("%s: %s: must be a string", wrong.Field, wrong.Value)
+	case wrongType && wrong.Field != "" && wrong.Type.Kind() == reflect.Slice:
+		return invalidf("%s: %s: must be a list", wrong.Field, wrong.Value)
 	case wrongType && wrong.Field != "":
 		return invalidf("%s: %s: must be a number", wrong.Field, wrong.Value)
 	case wrongType:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
@@ -225,6 +226,9 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 		// The forward direction has the deletions of both. Without them, such a topic is reported as missing.
 		placement, _ := c.ForDirection(route.ID{Name: name}).Placement(ctx)
 		known.Deleted = placement.Deleted
+		// Without the cutovers, a difference that a failback may have caused gets a warning.
+		plans, _ := c.ForRoute(name).Cutovers(ctx)
+		known.FailedBack = slices.ContainsFunc(plans, func(p cutover.Plan) bool { return p.Reverse || p.Kind == cutover.Failback })
 		return nil
 	})
 	if err == nil {
@@ -283,9 +287,6 @@ func (v *verifyCommand) addDirection(
 		topic := promoted[i].Topic
 		if cfg.Reversed {
 			topic = one.TargetTopic
-		}
-		if one.FailedBack {
-			cfg.FailedBack = append(cfg.FailedBack, topic)
 		}
 		if !one.FailedBack {
 			ends := map[int32]route.Offset{}

@@ -282,7 +282,7 @@ type Spill struct {
 	AvgItemSize yamlconf.Bytes `yaml:"avg_item_size" advanced:"true"`
 	// Maximum batches on disk per partition; 0 disables spilling.
 	OverflowCapacity int64 `yaml:"overflow_capacity" advanced:"true"`
-	// How long the target must accept no data before its partitions spill.
+	// How long a partition waits for the target, after a request has failed or its buffer is full, before it spills.
 	OverflowTimeout yamlconf.Duration `yaml:"overflow_timeout" advanced:"true"`
 	// A partition stops spilling when this percentage of its memory is free.
 	OverflowDeactivationThreshold int `yaml:"overflow_deactivation_threshold" advanced:"true"`

@@ -57,8 +57,8 @@ type Config struct {
 	Reversed bool
 	// Promotions has the topics of the running mirror, and replaces Reversed for them. Its keys are the source topics of File.
 	Promotions map[string]Promotion
-	// FailedBack lists the source topics of File that have been mirrored in both directions.
-	FailedBack []string
+	// FailedBack is true if a cutover has reversed topics of the route.
+	FailedBack bool
 	// Deleted lists the source topics of File that were deleted on their active cluster. Their copies are not compared.
 	Deleted []string
 	// Originals has the standby settings of the topics that were failed back. Its keys are the target topics of File.
@@ -309,7 +309,7 @@ func (v *verification) compareAll(ctx context.Context, source, target *side, pai
 		found.Unchecked += out.unchecked
 		found.Tables += out.tables
 		found.shifted = cmp.Or(found.shifted, out.shifted)
-		if out.difference != "" && pairs[i].filter != nil && slices.Contains(v.FailedBack, pairs[i].source.Topic) {
+		if out.difference != "" && pairs[i].filter != nil && v.FailedBack {
 			return found, fmt.Errorf("%s: %s", pairs[i].otherExplanations()[0], out.difference)
 		}
 		if out.difference != "" {
