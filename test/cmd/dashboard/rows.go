@@ -30,7 +30,8 @@ const (
 	// source is unreachable, because the last known log end offsets would show it as caught up.
 	partitionLag = "(max by (route, direction, topic, partition) (causeway_lag_records" + ofTopic + ")" +
 		" or max by (route, direction, topic, partition) (causeway_controller_lag_records" + ofPartitions + "))" +
-		` unless on (route, direction) causeway_conditions{code=~"source_unreachable|source_authentication_failed"}`
+		` unless on (route, direction) causeway_conditions{condition="source_unreachable"}` +
+		` unless on (route, direction) causeway_conditions{code="source_authentication_failed"}`
 
 	recoveryPoint = "max by (route) (causeway_route_recovery_point_seconds" + ofRoute + ")"
 

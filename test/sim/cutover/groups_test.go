@@ -100,6 +100,20 @@ func TestGroupThatIsDeletedJustBeforeAPromoteReadsEverythingAgain(t *testing.T) 
 	})
 }
 
+func TestForcedSyncRemovesAClientsOffsetOfADeletedGroup(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.runWithGroup()
+		synced := w.a.committed("orders")
+		w.b.AwaitCommitted(group, "orders", 0, synced)
+		w.b.Commit(group, "orders", 0, synced+1)
+		_, err := w.a.Admin.DeleteGroup(t.Context(), group)
+		require.NoError(t, err)
+
+		require.Zero(t, m.command("groups", "sync", group, "--force").Code)
+		require.Len(t, w.b.consume("orders", all), 10)
+	})
+}
+
 func TestShareGroupBlocksARebuild(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m := w.runWithGroup()
