@@ -241,7 +241,7 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 	})
 	t.Run("C28 target with a certificate of an unknown authority", func(t *testing.T) {
 		g.switchBrokerCert(t, "stranger")
-		require.Contains(t, awaitCondition(t, m, status.TargetUnreachable).Message, "certificate")
+		require.Contains(t, awaitCondition(t, m, status.TargetAuthenticationFailed).Message, "certificate")
 		g.switchBrokerCert(t, "next")
 		m.API().AwaitReady()
 	})
