@@ -280,9 +280,9 @@ func TestFailbackWaitsForOpenTransactionsAndKeepsOffsetsIdentical(t *testing.T) 
 
 		// Config sync does not take the rebuilt topic for one that was recreated by mistake.
 		m.do(cutover.Promote)
-		w.a.alter("orders", "retention.ms", "3600000")
+		w.a.alter("orders", "retention.ms", "2592000000")
 		m.do(cutover.Failback)
-		testkit.AwaitTrue(t, func() bool { return w.b.ownConfigs("orders")["retention.ms"] == "3600000" })
+		testkit.AwaitTrue(t, func() bool { return w.b.ownConfigs("orders")["retention.ms"] == "2592000000" })
 		m.awaitStatus(status.StateMirroring, 0)
 	})
 }
