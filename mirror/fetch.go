@@ -137,7 +137,13 @@ func (l *Lane) Extent(x route.LogOffsets) {
 // source error, it reports the recovery.
 func (l *Lane) sourceRespondedLocked(now time.Time, x route.LogOffsets) {
 	l.in.responded(x)
-	l.pos.fetched(now, x.Compacted, l.in.end() >= 0 && l.in.position >= l.in.end())
+	if x.Compacted {
+		l.pos.fetchedCompacted(now)
+	}
+	atEnd := l.in.end() >= 0 && l.in.position >= l.in.end()
+	if atEnd && !l.needsExclusiveEpochLocked() { // otherwise the first copy fetches these records again
+		l.pos.checkpoint.Continuity = l.pos.checkpoint.Continuity.CaughtUp(now)
+	}
 	l.pos.updateLag(now, l.in.reportedEnd())
 	if l.report.end(condDeleted) {
 		l.report.begin(condHalted) // so that partition_recovered is emitted

@@ -87,7 +87,7 @@ func (l *Lane) handle(prep *preparer) {
 		return
 	}
 	if prep.compacted {
-		l.pos.fetched(l.stream.now(), true, false)
+		l.pos.fetchedCompacted(l.stream.now())
 	}
 	if prep.returned > 0 {
 		l.counts.returned().Add(float64(prep.returned))

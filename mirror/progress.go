@@ -56,16 +56,10 @@ func (p *progress) advance(e *entry, targetEnd route.Offset) {
 	c.TargetOffset = targetEnd
 }
 
-// fetched updates the continuity after a fetch response. The change needs no commit of its own, because it matters only
-// when the checkpoint passes the fetched range.
-func (p *progress) fetched(now time.Time, compacted, atEnd bool) {
-	c := &p.checkpoint
-	if compacted {
-		c.Continuity = c.Continuity.Compacted(now)
-	}
-	if atEnd {
-		c.Continuity = c.Continuity.CaughtUp(now)
-	}
+// fetchedCompacted updates the continuity after the fetch of a compacted range. The change needs no commit of its own, because
+// it matters only when the checkpoint passes that range.
+func (p *progress) fetchedCompacted(now time.Time) {
+	p.checkpoint.Continuity = p.checkpoint.Continuity.Compacted(now)
 }
 
 // passHole extends the offset map over offsets without records, up to the checkpoint's source offset. The checkpoint's
