@@ -228,7 +228,11 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 		known.Deleted = placement.Deleted
 		// Without the cutovers, a difference that a failback may have caused gets a warning.
 		plans, _ := c.ForRoute(name).Cutovers(ctx)
-		known.FailedBack = slices.ContainsFunc(plans, func(p cutover.Plan) bool { return p.Reverse || p.Kind == cutover.Failback })
+		for i := range plans {
+			if plans[i].Reverse || plans[i].Kind == cutover.Failback {
+				known.FailedBack = append(known.FailedBack, plans[i].Topics...)
+			}
+		}
 		return nil
 	})
 	if err == nil {

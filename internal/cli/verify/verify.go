@@ -57,8 +57,8 @@ type Config struct {
 	Reversed bool
 	// Promotions has the topics of the running mirror, and replaces Reversed for them. Its keys are the source topics of File.
 	Promotions map[string]Promotion
-	// FailedBack is true if a cutover has reversed topics of the route.
-	FailedBack bool
+	// FailedBack lists the topics that a cutover has reversed, by their names on either cluster.
+	FailedBack []string
 	// Deleted lists the source topics of File that were deleted on their active cluster. Their copies are not compared.
 	Deleted []string
 	// Originals has the standby settings of the topics that were failed back. Its keys are the target topics of File.
@@ -293,6 +293,9 @@ func (v *verification) compareAll(ctx context.Context, source, target *side, pai
 			if out.difference == "" {
 				return err
 			}
+			if v.mayDiffer(&p) {
+				return nil
+			}
 			for _, cancel := range cancels[i+1:] {
 				cancel()
 			}
@@ -302,6 +305,11 @@ func (v *verification) compareAll(ctx context.Context, source, target *side, pai
 	err := group.Wait()
 
 	for i, out := range outcomes {
+		if out.difference != "" && v.mayDiffer(&pairs[i]) {
+			found.Partitions--
+			found.NotCompared = append(found.NotCompared, out.difference+", but "+pairs[i].failbackExplanation())
+			continue
+		}
 		found.Records += out.records
 		found.Bytes += out.bytes
 		found.Older += out.older
@@ -309,26 +317,27 @@ func (v *verification) compareAll(ctx context.Context, source, target *side, pai
 		found.Unchecked += out.unchecked
 		found.Tables += out.tables
 		found.shifted = cmp.Or(found.shifted, out.shifted)
-		if out.difference != "" && pairs[i].filter != nil && v.FailedBack {
-			return found, fmt.Errorf("%s: %s", pairs[i].otherExplanations()[0], out.difference)
+		if out.difference == "" {
+			continue
 		}
-		if out.difference != "" {
-			found.Difference = out.difference
-			found.Warnings = append(found.Warnings, pairs[i].otherExplanations()...)
-			return found, nil
+		found.Difference = out.difference
+		if pairs[i].filter != nil { // Config.FailedBack has only the recent cutovers of a running mirror
+			found.Warnings = append(found.Warnings, pairs[i].failbackExplanation())
 		}
+		return found, nil
 	}
 	return found, err
 }
 
-// otherExplanations returns why a correct copy can differ. After a round trip, nothing shows which direction has copied a
-// record.
-func (p *pair) otherExplanations() []string {
-	if p.filter == nil {
-		return nil
-	}
-	return []string{"topic " + p.source.Topic + " has a filter or a transform; a failback copies records unchanged, " +
-		"so the records that it has copied can appear as a difference"}
+// mayDiffer reports whether a correct copy can differ. After a round trip, nothing shows which direction has copied a record.
+func (v *verification) mayDiffer(p *pair) bool {
+	failedBack := slices.Contains(v.FailedBack, p.source.Topic) || slices.Contains(v.FailedBack, p.target.Topic)
+	return failedBack && p.filter != nil
+}
+
+func (p *pair) failbackExplanation() string {
+	return "topic " + p.source.Topic + " has a filter or a transform; a failback copies records unchanged, " +
+		"so the records that it has copied can appear as a difference"
 }
 
 // plan pairs each source partition with its target partition and lists their offsets. It lists the standby's offsets

@@ -2,29 +2,44 @@ package cutover
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 )
 
-func TestVerifyExplainsRecordsThatWereCopiedBackWithoutTheTransform(t *testing.T) {
+func TestVerifyCannotCompareRecordsThatWereCopiedBackWithoutTheTransform(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.topics += ", rules: [{match: orders, transform: {add_headers: {origin: a}}}]"
-		require.NoError(t, w.a.fake.CreateTopic("orders", 1, nil))
-		w.a.produce("orders", 3)
+		w.topics = "include: [orders, payments], rules: [{match: '.*', transform: {add_headers: {origin: a}}}]"
+		for _, topic := range []string{"orders", "payments"} {
+			w.a.create(topic, 1)
+			w.a.produce(topic, 3)
+		}
 		m := w.run()
 		m.caughtUp()
-		m.promoteAndReverse()
+		m.complete(request{Kind: cutover.Promote, Reverse: true, Topics: []string{"orders"}})
 		w.b.produce("orders", 1)
 		m.caughtUp()
 
-		var result verify.Result
-		printed := m.command("verify", "--config", w.configFile(), "--topics", "orders", "-o", "json")
-		require.NoError(t, json.Unmarshal([]byte(printed.Stdout), &result))
-		require.NotEmpty(t, result.Difference)
-		require.Len(t, result.Warnings, 1)
+		compare := func() (result verify.Result, exitCode int) {
+			printed := m.command("verify", "--config", w.configFile(), "-o", "json")
+			require.NoError(t, json.Unmarshal([]byte(printed.Stdout), &result))
+			return result, printed.Code
+		}
+		result, exitCode := compare()
+		require.Equal(t, 2, exitCode)
+		require.Empty(t, result.Difference)
+		require.Len(t, result.NotCompared, 1)
+		require.EqualValues(t, 3, result.Records)
+
+		// A topic that was never reversed has no such excuse.
+		w.topics = strings.Replace(w.topics, "origin: a", "origin: other", 1)
+		result, exitCode = compare()
+		require.Equal(t, 1, exitCode)
+		require.Contains(t, result.Difference, "payments")
 	})
 }
 
