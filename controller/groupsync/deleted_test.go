@@ -79,6 +79,22 @@ func TestDeletedGroupLosesItsSyncedOffsets(t *testing.T) {
 	}
 }
 
+func TestRoundReportsOnlyTheRemovalsThatItHasConfirmed(t *testing.T) {
+	t.Parallel()
+	r := syncedRig(t)
+	clear(r.source.offsets["billing"])
+	r.target.err = errDown
+	require.Empty(t, r.round().Removed)
+	r.target.err = nil
+	require.Equal(t, []string{"billing"}, r.round().Removed)
+
+	r = syncedRig(t)
+	r.withCutovers(Cutovers{Promoted: map[string]bool{"orders": true}}, nil)
+	promoted := r.round()
+	require.Empty(t, promoted.Groups)
+	require.Empty(t, promoted.Removed, "the group keeps its offsets")
+}
+
 func TestDeletedOffsetOfOnePartitionStaysRemovedUntilTheGroupRuns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

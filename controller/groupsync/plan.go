@@ -465,7 +465,9 @@ func (p *plan) finish(failures groups.Failures) {
 			row.LastSync = remembered.rows[j].LastSync
 		}
 	}
+	hadRows := len(p.rows) > 0
 	p.rows = slices.DeleteFunc(p.rows, func(row Partition) bool { return row.obsolete && !row.pending })
+	remembered.removed = hadRows && len(p.rows) == 0
 	p.markMembers()
 	remembered.rows = p.rows
 }

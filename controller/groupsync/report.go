@@ -44,6 +44,9 @@ func (r *round) publish() *Status {
 		group, problems := r.summarize(name)
 		if r.belongsToOtherRoutes(&group) {
 			remembered.current = r.start
+			if remembered.removed {
+				status.Removed = append(status.Removed, name)
+			}
 			continue
 		}
 		if failed := cmp.Or(group.SourceFailure, group.Result); failed.State == Failed {

@@ -66,6 +66,8 @@ type GroupSync struct {
 // GroupSyncOff explains how to turn on group sync.
 const GroupSyncOff = "consumer group sync is off; set route.sync.groups.include (--groups)"
 
+const reasonRemoved = "the offsets of the group were deleted on the source, and are removed from the target"
+
 func groupLister() lister[groupsync.Group] {
 	severity := func(g *groupsync.Group) int { return slices.Index(groupsync.States(), g.State) }
 	return lister[groupsync.Group]{
@@ -158,15 +160,13 @@ func (h consumerGroups) sync(ctx context.Context, input groupSyncInput) (groupsy
 		req.Force = input.group
 		req.Topics = input.topics
 	}
-	_, errBefore := h.get(ctx, input.group)
 	latest, err := h.syncer.SyncNow(ctx, req)
 	if err != nil {
 		return groupsync.Group{}, err
 	}
 
-	_, remains := latest.Group(input.group)
-	if errBefore == nil && !remains && latest.Error == "" {
-		result := groupsync.Result{State: groupsync.Skipped, Reason: "the group has no offsets left to sync on either cluster"}
+	if slices.Contains(latest.Removed, input.group) {
+		result := groupsync.Result{State: groupsync.Skipped, Reason: reasonRemoved}
 		return groupsync.Group{Group: input.group, Result: result, Topics: []string{}}, nil
 	}
 	return h.find(latest, input.group)
