@@ -14,7 +14,8 @@ import (
 // A copy that has fetched a compacted range therefore sends only in an exclusive producer epoch: one in which no batch
 // of another fetch can arrive. Otherwise the lane moves its checkpoint to the target's last record, and requests a new
 // epoch. The broker rejects a late batch once it has stored a batch of that epoch. If the late batch arrives before that,
-// the newer values follow it (ADR 16).
+// the newer values follow it (ADR 16). The markers that fill a hole do not fence it, so the connector replaces the first
+// of them with a fence (EpochBump.Fills).
 
 // startsExclusive reports whether the producer epoch of a stored checkpoint is exclusive to the lane that starts from it.
 // The store must already show the compacted range. Otherwise a later owner would join the epoch instead of ending it.
@@ -39,10 +40,24 @@ func (l *Lane) requestExclusiveEpochLocked() align.Step {
 		l.restartTakeoverLocked()
 		return align.Query
 	}
+
+	step := align.Send
+	if l.align != nil {
+		index, hasBatch := l.out.next()
+		step = l.alignLocked(index)
+		if step == align.Send && !hasBatch && !l.in.exhausted() { // the next fetch may begin with a hole
+			step = align.Hold
+		}
+	}
+	if step != align.Send && step != align.Fill {
+		return step
+	}
+
 	l.pos.moved() // the stored checkpoint must show the compacted range
 	l.pos.requestBump(EpochBump{
 		Cause:  Compacted,
 		At:     checkpoint.SourceOffset,
+		Fills:  step == align.Fill,
 		Reason: "the source is compacted, and a late batch could follow newer values on the target",
 	})
 	return align.Hold

@@ -79,3 +79,24 @@ func TestFetchAfterALostRequestEndsTheEpoch(t *testing.T) {
 	r.feed(106, batchAt(103, 3))
 	r.requireExclusiveEpochAt(100, 100)
 }
+
+// Markers do not fence a late batch, which would then take the offsets after the hole.
+func TestNewEpochThatBeginsWithAHoleAsksForAFence(t *testing.T) {
+	t.Parallel()
+	for first, fills := range map[int]bool{100: false, 103: true} {
+		at := compactedCheckpoint("killed")
+		r := newRig(t, at, Plan{Align: true, KeepAppendTime: true})
+		r.respond(scanned(99, 100))
+		require.Zero(t, r.lane.Next())
+		require.Zero(t, r.lane.PendingEpochBump().Cause, "no fetch has shown whether a hole follows")
+
+		r.feed(route.Offset(first+3), batchAt(first, 3))
+		if fills { // the killed owner's markers may be filling the hole
+			require.Nil(t, r.lane.Take())
+			require.Zero(t, r.lane.PendingEpochBump().Cause)
+			r.respond(scanned(99, 100))
+		}
+		r.requireExclusiveEpochAt(100, 100)
+		require.Equal(t, fills, r.lane.PendingEpochBump().Fills)
+	}
+}

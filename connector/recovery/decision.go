@@ -26,6 +26,7 @@ type decision struct {
 	repeatsStrays  bool               // a reset copies records again that reached a recreated target topic (see locateTarget)
 	unmatched      bool               // a reset to the target's last record found no source record to compare (see locateTarget)
 	hasHoles       bool               // copying resumes after records on the target that may have markers between them
+	fills          bool               // the new epoch begins with markers that fill a hole
 	sourceLost     route.Offset       // the leader epochs show that the source has lost this many offsets before the checkpoint
 	targetLost     route.Offset       // the lane's value of at.LostOffsets, which is not stored if the last commit has failed
 	onStored       []func()           // run after next has been stored in a new epoch

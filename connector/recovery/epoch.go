@@ -44,7 +44,7 @@ func (d *decision) bumpEpoch(ctx context.Context) error {
 		return err
 	}
 	if d.next.ProducerID != d.at.ProducerID || d.next.ProducerEpoch <= d.at.ProducerEpoch+1 {
-		return d.storeEpoch(ctx)
+		return d.storeFencedEpoch(ctx)
 	}
 	stored, err := d.deps.Store.Load(ctx, []route.Partition{d.source})
 	if err != nil {
@@ -70,19 +70,24 @@ func (d *decision) overrideEpoch(ctx context.Context) error {
 	return d.storeEpoch(ctx)
 }
 
-// storeResetEpoch is overrideEpoch for a reset. If markers will fill the skipped offsets, the first one fences the
-// earlier epochs. The lane's markers have another producer ID, so the broker would append a late batch after them.
-//
-// The fence has an unused epoch between the old and the new one. It therefore has no effect on the new epoch's sequence
-// numbers, and the lane counts it like any other marker.
+// storeResetEpoch is overrideEpoch for a reset.
 func (d *decision) storeResetEpoch(ctx context.Context) error {
 	if err := d.chooseEpoch(ctx); err != nil {
 		return err
 	}
-	fills := d.cfg.PreserveOffsets && d.pair.CanKeepOffsets(d.source) && d.next.TargetOffset < d.next.SourceOffset
+	d.fills = d.cfg.PreserveOffsets && d.pair.CanKeepOffsets(d.source) && d.next.TargetOffset < d.next.SourceOffset
+	return d.storeFencedEpoch(ctx)
+}
+
+// storeFencedEpoch is like storeEpoch. If the new epoch begins with markers, the first one fences the earlier epochs. The
+// lane's markers have another producer ID, so the broker would append a late batch after them.
+//
+// The fence has an unused epoch between the old and the new one. It therefore has no effect on the new epoch's sequence
+// numbers, and the lane counts it like any other marker.
+func (d *decision) storeFencedEpoch(ctx context.Context) error {
 	mayWrite := slices.ContainsFunc(d.at.Owners.List(), func(o offsets.Owner) bool { return o.ProducerID == d.next.ProducerID })
 	hasSpareEpoch := d.next.HasProducerID() && d.next.ProducerEpoch < math.MaxInt16-1
-	if !fills || !mayWrite || !hasSpareEpoch {
+	if !d.fills || !mayWrite || !hasSpareEpoch {
 		return d.storeEpoch(ctx)
 	}
 
@@ -95,13 +100,13 @@ func (d *decision) storeResetEpoch(ctx context.Context) error {
 		return nil
 	}
 	if err := d.writeFence(ctx, fence); err != nil { // a marker is never repeated, and never halts a partition (ADR 40)
-		d.deps.Log.Warn("failed to fence the producer epoch from before a reset; the target may still append its batches",
+		d.deps.Log.Warn("the fence for the earlier producer epochs is not confirmed; the target may still append their batches",
 			"topic", d.source.Topic, "partition", d.source.Partition, "error", err)
 	}
 	return nil
 }
 
-// fenceTimeout limits how long the fence of a reset delays the start of a partition.
+// fenceTimeout limits how long a fence delays the start of a partition.
 const fenceTimeout = 5 * time.Second
 
 func (d *decision) writeFence(ctx context.Context, fence wire.Marker) error {

@@ -110,6 +110,7 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 		return d.flushEvents(ctx)
 	case restart.Cause == mirror.Compacted:
 		d.next.AckedAt = time.Time{} // the lane then reports a late batch that precedes the new epoch
+		d.fills = restart.Fills
 	}
 	d.onStored = append(d.onStored, func() {
 		d.deps.Log.Info("started a new producer epoch",
