@@ -98,6 +98,8 @@ type put struct {
 	first   route.Offset
 	next    route.Position
 	deleted bool // the source has deleted these offsets
+	// compacted is true if the log cleaner has removed records from the fetched range.
+	compacted bool
 }
 
 // Each fetch is tagged with a generation number. Its lowest bits say whether the batches go to the lane or to disk.
@@ -268,6 +270,14 @@ const deletedRangeBytes = 1
 // contains only the leader epoch of its last offset. An item with a batch is always larger.
 const emptyBytes = 4
 
+// compactedEpoch is the leader epoch of such an item if the log cleaner may have removed its records. Any other offset without
+// a record is that of a transaction marker or an aborted record, unless it is within a batch.
+const compactedEpoch = -1
+
+func emptyItem(first route.Offset, next route.Position) queue.Item {
+	return queue.Item{First: first, Next: next.Offset, Data: binary.BigEndian.AppendUint32(nil, uint32(next.LeaderEpoch))}
+}
+
 func epochOf(data []byte) int32 {
 	switch len(data) {
 	case deletedRangeBytes:
@@ -356,7 +366,7 @@ func (p *Partition) Append(
 	switch {
 	case kind == forDisk:
 		if p.spilling && generation == p.generation&(1<<(32-kinds)-1) && !p.closed {
-			p.bufferLocked(buffer, batches, next)
+			p.bufferLocked(buffer, batches, next, extent.Compacted)
 		}
 		if p.lane != nil {
 			p.lane.Extent(extent)
@@ -403,13 +413,13 @@ func before(end route.Offset, batches []batch.Batch, next route.Position) ([]bat
 // Spilling starts at the committed checkpoint, so it first fetches records that the target already has. The next fetch
 // after those records uses the lane's leader epoch. The broker then reports a log that has diverged from the copied
 // records (KIP-320), as it would without spilling.
-func (p *Partition) bufferLocked(buffer *slab.Slab, batches []batch.Batch, next route.Position) {
+func (p *Partition) bufferLocked(buffer *slab.Slab, batches []batch.Batch, next route.Position, compacted bool) {
 	if p.next.Offset < p.acked.Offset && next.Offset >= p.acked.Offset {
 		batches, next = before(p.acked.Offset, batches, next)
 		next.LeaderEpoch = p.acked.LeaderEpoch
 	}
 
-	fetched := put{first: p.next.Offset, next: next}
+	fetched := put{first: p.next.Offset, next: next, compacted: compacted}
 	var records int64
 	bytes := p.bytes
 	for _, b := range batches {

@@ -1,6 +1,7 @@
 package spill
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -62,6 +64,40 @@ func TestRestartResumesFromDisk(t *testing.T) {
 	r.drain()
 	r.requireComplete(0)
 	require.Empty(t, r.eventsOf(events.SpillSetAside))
+}
+
+// A lane that takes transaction markers for compaction starts a new producer epoch after each crash, and can store records twice.
+func TestFilesDistinguishCompactionFromTransactionMarkers(t *testing.T) {
+	t.Parallel()
+	for name, hole := range map[string]struct{ first, next route.Offset }{
+		"before a batch": {perBatch, 2 * perBatch},
+		"after a batch":  {0, 2 * perBatch},
+	} {
+		for _, compacted := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", compacted ", compacted), func(t *testing.T) {
+				t.Parallel()
+				r := newRig(t, nil)
+				r.lane.hasHoles = true
+				r.join()
+				r.spill(1)
+
+				buffer := r.pool.Get(batchBytes, 0)
+				fetched := batch.Batch(buffer.Bytes()[:batchBytes])
+				copy(fetched, batchAt(r.end+hole.first))
+				r.end += hole.next
+				extent := route.LogOffsets{LastStable: r.end, End: r.end, Compacted: compacted}
+				_, generation, _ := r.part.Want()
+				r.part.Append(generation, buffer, []batch.Batch{fetched}, route.Position{Offset: r.end}, extent)
+				buffer.Release()
+				r.spill(0)
+
+				r.restart(false)
+				r.drain()
+				require.Len(t, r.lane.got, 2)
+				require.Equal(t, compacted, r.lane.compacted)
+			})
+		}
+	}
 }
 
 // Regression test: spilling began with a commit, which is impossible while the state is on the unavailable target.

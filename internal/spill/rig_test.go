@@ -55,6 +55,8 @@ type fakeLane struct {
 	stored      route.Offset
 	stalled     time.Time
 	faulted     bool
+	hasHoles    bool // the source has offsets without a batch to forward
+	compacted   bool // a delivery has reported a compacted range
 	charged     int64
 	throttled   bool                  // a rate limit blocks fetching
 	got         map[route.Offset]bool // base offsets of the received batches
@@ -70,17 +72,18 @@ func (l *fakeLane) Want() (at route.Position, generation uint32, maxBytes int32)
 	return l.at, l.generation, l.capacity
 }
 
-func (l *fakeLane) Append(generation uint32, _ *slab.Slab, batches []batch.Batch, next route.Position, _ route.LogOffsets) {
+func (l *fakeLane) Append(generation uint32, _ *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if generation != l.generation {
 		return
 	}
+	l.compacted = l.compacted || x.Compacted
 	for _, b := range batches {
 		if b.NextOffset() <= l.at.Offset {
 			continue
 		}
-		if b.BaseOffset() > l.at.Offset || string(b) != string(batchAt(b.BaseOffset())) {
+		if b.BaseOffset() > l.at.Offset && !l.hasHoles || string(b) != string(batchAt(b.BaseOffset())) {
 			l.t.Errorf("at offset %d, received batch %d to %d, which has the wrong offsets or contents", l.at.Offset, b.BaseOffset(), b.LastOffset())
 		}
 		l.got[b.BaseOffset()] = true

@@ -2,7 +2,6 @@ package spill
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"time"
 
@@ -282,6 +281,10 @@ func (p *Partition) put(fetched *put) error {
 				return err
 			}
 		}
+		if fetched.compacted && b.BaseOffset() > at && !b.HidesOffsets() {
+			txn.Add(emptyItem(at, route.Position{Offset: b.BaseOffset(), LeaderEpoch: compactedEpoch}))
+			at = b.BaseOffset()
+		}
 		fetched.slab.Retain(1)
 		txn.Add(queue.Item{First: at, Next: b.NextOffset(), Data: b, Hold: fetched.slab})
 		at = b.NextOffset()
@@ -291,11 +294,11 @@ func (p *Partition) put(fetched *put) error {
 	if fetched.deleted {
 		txn.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: make([]byte, deletedRangeBytes)})
 	} else if fetched.next.Offset > at {
-		txn.Add(queue.Item{
-			First: at,
-			Next:  fetched.next.Offset,
-			Data:  binary.BigEndian.AppendUint32(nil, uint32(fetched.next.LeaderEpoch)),
-		})
+		end := fetched.next
+		if fetched.compacted {
+			end.LeaderEpoch = compactedEpoch
+		}
+		txn.Add(emptyItem(at, end))
 	}
 	return flush()
 }
@@ -411,8 +414,7 @@ func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 			return true, nil
 		case len(item.Data) == emptyBytes:
 			drained.next = route.Position{Offset: item.Next, LeaderEpoch: epochOf(item.Data)}
-			drained.deliver()
-			return true, nil
+			drained.compacted = drained.compacted || drained.next.LeaderEpoch == compactedEpoch
 		default:
 			drained.add(item)
 			size += len(item.Data)
@@ -434,6 +436,8 @@ type drainedBatches struct {
 	next    route.Position // position after the latest item; zero if there was none
 	records int64
 	bytes   int64
+
+	compacted bool // the log cleaner may have removed records between from and next
 }
 
 func (d *drainedBatches) add(item queue.Item) {
@@ -446,6 +450,7 @@ func (d *drainedBatches) add(item queue.Item) {
 	d.batches = append(d.batches, b)
 	d.records += int64(b.Records())
 	d.bytes += int64(len(b))
+	d.compacted = d.compacted || b.LacksOffsetsFrom(b.BaseOffset())
 	d.next = route.Position{Offset: item.Next, LeaderEpoch: b.LeaderEpoch()}
 }
 
@@ -462,24 +467,24 @@ func (d *drainedBatches) deliver() {
 		d.in = slab.Copy(d.in, d.batches)
 		defer d.in.Release()
 	}
-	hasHoles := d.records < int64(d.next.Offset-d.from)
-	d.lane.Append(d.generation, d.in, d.batches, d.next, d.part.sourceOffsets(d.from, hasHoles))
+	d.lane.Append(d.generation, d.in, d.batches, d.next, d.part.sourceOffsets(d.from, d.compacted))
 	d.from = d.next.Offset
 	d.in = nil
 	d.batches = d.batches[:0]
 	d.records = 0
 	d.bytes = 0
+	d.compacted = false
 }
 
 // sourceOffsets returns the latest known log offsets of the source, for spilled batches that start at an offset.
 //
-// The lane learns of a compacted range when that range is fetched. For a range that was spilled before the lane existed,
-// the files do not show the cause of a hole, so it counts as compaction.
-func (p *Partition) sourceOffsets(from route.Offset, hasHoles bool) route.LogOffsets {
+// The lane learns of a compacted range when that range is fetched. The files matter only for a range that was spilled
+// before the lane existed.
+func (p *Partition) sourceOffsets(from route.Offset, compacted bool) route.LogOffsets {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	latest := p.logOffsets
-	latest.Compacted = hasHoles && from < p.attachedAt
+	latest.Compacted = compacted && from < p.attachedAt
 	return latest
 }
 
