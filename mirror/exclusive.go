@@ -14,8 +14,8 @@ import (
 // A copy that has fetched a compacted range therefore sends only in an exclusive producer epoch: one in which no batch
 // of another fetch can arrive. Otherwise the lane moves its checkpoint to the target's last record, and requests a new
 // epoch. The broker rejects a late batch once it has stored a batch of that epoch. If the late batch arrives before that,
-// the newer values follow it (ADR 16). The markers that fill a hole do not fence it, so the connector replaces the first
-// of them with a fence (EpochBump.Fills).
+// the newer values follow it (ADR 16). Markers that fill a hole do not fence a late batch, so the connector writes the
+// first marker as a fence (EpochBump.Fills).
 
 // startsExclusive reports whether the producer epoch of a stored checkpoint is exclusive to the lane that starts from it.
 // The store must already show the compacted range. Otherwise a later owner would join the epoch instead of ending it.

@@ -141,7 +141,11 @@ func (l *Lane) sourceRespondedLocked(now time.Time, x route.LogOffsets) {
 		l.pos.fetchedCompacted(now)
 	}
 	atEnd := l.in.end() >= 0 && l.in.position >= l.in.end()
-	if atEnd && !l.needsExclusiveEpochLocked() { // otherwise the first copy fetches these records again
+	switch {
+	case !atEnd:
+	case l.needsExclusiveEpochLocked(): // the first copy fetches these records again in the new epoch
+		l.wake.Sink()
+	default:
 		l.pos.checkpoint.Continuity = l.pos.checkpoint.Continuity.CaughtUp(now)
 	}
 	l.pos.updateLag(now, l.in.reportedEnd())

@@ -123,7 +123,7 @@ type EpochBump struct {
 	End         route.Offset
 	LostOffsets int64  // RecordsDeleted: how many of the deleted offsets are not on the target
 	Kind        string // RecordSkipped: "oversized" or "refused"
-	Fills       bool   // Compacted: the target's next offset is due for a marker
+	Fills       bool   // Compacted: the new epoch begins with a hole that markers fill
 	// Record is a batch with only the rejected record, if it must be written to the dead-letter topic.
 	Record batch.Batch
 	// LeaderEpoch is the source's leader epoch of the rejected record.

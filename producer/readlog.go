@@ -235,8 +235,7 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 		state := r.state
 		of := &r.state.key
 		switch {
-		// A marker counts only in a higher epoch. It is the fence of a cutover, which outlasts the broker's producer
-		// state.
+		// A marker counts only in a higher epoch. It is a fence, which outlasts the broker's producer state.
 		case current.Magic() >= 2 && current.ProducerID() == of.ProducerID &&
 			(current.ProducerEpoch() > of.ProducerEpoch || current.ProducerEpoch() == of.ProducerEpoch && !current.Control()):
 			r.note(current)

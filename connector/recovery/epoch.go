@@ -100,7 +100,7 @@ func (d *decision) storeFencedEpoch(ctx context.Context) error {
 		return nil
 	}
 	if err := d.writeFence(ctx, fence); err != nil { // a marker is never repeated, and never halts a partition (ADR 40)
-		d.deps.Log.Warn("the fence for the earlier producer epochs is not confirmed; the target may still append their batches",
+		d.deps.Log.Warn("failed to fence the earlier producer epochs; the target may still append their batches",
 			"topic", d.source.Topic, "partition", d.source.Partition, "error", err)
 	}
 	return nil

@@ -34,7 +34,7 @@ type memory struct {
 	current  time.Time   // when the group was last handled without a failure, or first seen
 	assigned []string    // the topics of its members, when the group last had members on the source
 	rows     []Partition // the latest result
-	removed  bool        // the latest result had only offsets that neither cluster has any longer
+	removed  bool        // the latest round has removed the group's last offsets
 	reported reported
 }
 

@@ -231,7 +231,7 @@ type Status struct {
 	// Unmatched describes the include patterns that select no group.
 	Unmatched []string
 	Groups    []Group // sorted by name
-	// Removed lists the groups that are not in Groups because this round has found or completed the removal of their offsets.
+	// Removed lists the groups that are not in Groups because neither cluster has their offsets after this round.
 	Removed []string
 	// Staying holds the groups that are not synced because they have read the source while it was the standby, with the topics
 	// that they have read.

@@ -267,11 +267,11 @@ func (p *Partition) lastEpoch() int32 {
 const deletedRangeBytes = 1
 
 // emptyBytes is the size of a queue item that marks a range of offsets as having no records to forward. Such an item
-// contains only the leader epoch of its last offset. An item with a batch is always larger.
+// contains only the leader epoch of its last offset, or compactedEpoch. An item with a batch is always larger.
 const emptyBytes = 4
 
-// compactedEpoch is the leader epoch of such an item if the log cleaner may have removed its records. Any other offset without
-// a record is that of a transaction marker or an aborted record, unless it is within a batch.
+// compactedEpoch marks an empty item whose records the log cleaner may have removed. All other holes between batches are
+// transaction markers or aborted records.
 const compactedEpoch = -1
 
 func emptyItem(first route.Offset, next route.Position) queue.Item {

@@ -415,6 +415,7 @@ func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 		case len(item.Data) == emptyBytes:
 			drained.next = route.Position{Offset: item.Next, LeaderEpoch: epochOf(item.Data)}
 			drained.compacted = drained.compacted || drained.next.LeaderEpoch == compactedEpoch
+			size += len(item.Data)
 		default:
 			drained.add(item)
 			size += len(item.Data)

@@ -261,7 +261,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 
 	startsLate := v.Checkpoints != nil || len(found.BeforeStart) > 0
 	noProblem := found.Difference == "" && len(found.AtRisk) == 0
-	if startsLate && found.Records == 0 && noProblem {
+	if startsLate && found.Records == 0 && noProblem && len(found.NotCompared) == 0 {
 		return found, fmt.Errorf("there are no records after the position of --from in %s, and earlier records are ignored; "+
 			"use --from earliest to compare all records", human.Plural(found.Partitions, "partition"))
 	}
@@ -307,7 +307,7 @@ func (v *verification) compareAll(ctx context.Context, source, target *side, pai
 	for i, out := range outcomes {
 		if out.difference != "" && v.mayDiffer(&pairs[i]) {
 			found.Partitions--
-			found.NotCompared = append(found.NotCompared, out.difference+", but "+pairs[i].failbackExplanation())
+			found.NotCompared = append(found.NotCompared, out.difference+" ("+pairs[i].failbackExplanation()+")")
 			continue
 		}
 		found.Records += out.records
